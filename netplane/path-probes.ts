@@ -1,6 +1,10 @@
 import { isIPv6 } from 'node:net';
 import type { NodeRow } from '../domain/model/network-rows.ts';
-import { type DataPath, PathHistory, type SilentPeers } from '../domain/orchestration/network/data-paths.ts';
+import {
+  type DataPath,
+  PathHistory,
+  type SilentPeers,
+} from '../domain/orchestration/network/data-paths.ts';
 import { sealedPort } from '../domain/orchestration/network/swarm-ports.ts';
 import { blockedOutput } from '../domain/orchestration/network/tunnel-checks.ts';
 import { sameData } from '../domain/common/same-data.ts';

@@ -4,7 +4,10 @@ import type { Bus } from '../../bus/ports.ts';
 import { type Heartbeat, statusReplyFrom } from '../../bus/protocol.ts';
 import { type AgentVerb, subjects } from '../../bus/subjects.ts';
 import { faultOf } from '../../bus/wire-fault.ts';
-import type { DependencyAnswer, DependencyAsk } from '../../domain/orchestration/sessions/dependency.ts';
+import type {
+  DependencyAnswer,
+  DependencyAsk,
+} from '../../domain/orchestration/sessions/dependency.ts';
 import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import { daemonFault } from '../../domain/common/errors.ts';
 import type { Task } from '../../domain/model/objects.ts';

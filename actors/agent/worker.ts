@@ -4,7 +4,12 @@ import { limits } from '../../domain/common/limits.ts';
 import { type Task, type TaskStatus, taskName } from '../../domain/model/objects.ts';
 import { isUnhealthy, lacksUnnamedVolumes } from '../../domain/model/task-status.ts';
 import { taskFrom } from '../../domain/model/template.ts';
-import { isAdvance, isTerminal, type TaskState, taskStateRank } from '../../domain/common/task-state.ts';
+import {
+  isAdvance,
+  isTerminal,
+  type TaskState,
+  taskStateRank,
+} from '../../domain/common/task-state.ts';
 import { isStarted } from '../../domain/monitoring/usage/overview.ts';
 import { Queue } from '../../lib/async.ts';
 import { pause } from '../../lib/clock.ts';

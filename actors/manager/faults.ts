@@ -1,4 +1,9 @@
-import { daemonFault, Fault, lostLeadershipText, noLeaderText } from '../../domain/common/errors.ts';
+import {
+  daemonFault,
+  Fault,
+  lostLeadershipText,
+  noLeaderText,
+} from '../../domain/common/errors.ts';
 
 /** Returns the fault for a request that was certainly not carried out, because there is no leader. */
 export const noLeader = (): Fault => new Fault('Unknown', noLeaderText, 'daemon', 'no-leader');

@@ -2,7 +2,12 @@ import { toJsonSchema } from '@valibot/to-json-schema';
 import * as v from 'valibot';
 import { subjects } from '../../bus/subjects.ts';
 import { eventKinds } from '../../domain/interface/events/schemas.ts';
-import { type Definition, needs, takes, whole } from '../../domain/interface/operations/definition.ts';
+import {
+  type Definition,
+  needs,
+  takes,
+  whole,
+} from '../../domain/interface/operations/definition.ts';
 import { busOperations } from '../../domain/interface/operations/mod.ts';
 import { fieldsOn } from '../../domain/interface/operations/request.ts';
 import { configType, secretType } from '../../domain/spec/dependency.ts';

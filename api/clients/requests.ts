@@ -11,8 +11,16 @@ import { limits } from '../../domain/common/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
 import { consumerOperations } from '../../domain/interface/operations/consumer.ts';
 import type { Definition } from '../../domain/interface/operations/definition.ts';
-import { type BusOperation, busOperations, type RequestOf } from '../../domain/interface/operations/mod.ts';
-import { changesSwarm, type Given, readRequest } from '../../domain/interface/operations/request.ts';
+import {
+  type BusOperation,
+  busOperations,
+  type RequestOf,
+} from '../../domain/interface/operations/mod.ts';
+import {
+  changesSwarm,
+  type Given,
+  readRequest,
+} from '../../domain/interface/operations/request.ts';
 import { isRecord } from '../../domain/common/same-data.ts';
 import { Queue } from '../../lib/async.ts';
 import type { Caller } from '../call.ts';

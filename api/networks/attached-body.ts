@@ -1,6 +1,9 @@
 import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
-import { dnsGatewayLabel, ownServersAmong } from '../../domain/orchestration/network/container-dns.ts';
+import {
+  dnsGatewayLabel,
+  ownServersAmong,
+} from '../../domain/orchestration/network/container-dns.ts';
 import { attachmentLabel } from '../../domain/orchestration/network/stand-in.ts';
 import { fieldsByName } from '../http/body.ts';
 import type { KnownNetwork } from './known-networks.ts';

@@ -1,5 +1,9 @@
 import type { Definition, HttpBinding } from '../../domain/interface/operations/definition.ts';
-import { definitionOf, type OperationName, operationNames } from '../../domain/interface/operations/mod.ts';
+import {
+  definitionOf,
+  type OperationName,
+  operationNames,
+} from '../../domain/interface/operations/mod.ts';
 import { type Given, readRequest, unwrapped } from '../../domain/interface/operations/request.ts';
 import { plainFields } from '../../domain/common/same-data.ts';
 import { type Deps, listRequest, type RouteCall, type RouteReply, type Routes } from '../call.ts';

@@ -1,6 +1,9 @@
 import { backupFailureOf, backupJobOf } from '../../domain/volumes/backups/backup.ts';
 import type { VolumeCopy, VolumeHome } from '../../domain/model/volume-home.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/interface/operations/local-volume.ts';
+import type {
+  LocalVolume,
+  LocalVolumeCopy,
+} from '../../domain/interface/operations/local-volume.ts';
 import { testOf } from '../../domain/monitoring/problems/recovery-status.ts';
 import { verifierOf } from '../../domain/volumes/recovery/verification.ts';
 import { compact } from '../../domain/common/compact.ts';
@@ -10,10 +13,16 @@ import type { View } from '../../domain/store/view.ts';
 import { volumeWarnings } from '../../domain/volumes/discovery/warnings.ts';
 import { awaitsSource } from '../../domain/volumes/transfers/erasure.ts';
 import { lastBackupOf } from '../../domain/orchestration/volume-placement/backup-terms.ts';
-import { isOrphanedVolume, presentUsers } from '../../domain/orchestration/volume-placement/claims.ts';
+import {
+  isOrphanedVolume,
+  presentUsers,
+} from '../../domain/orchestration/volume-placement/claims.ts';
 import { hostOfCopy, servicesOfCopy } from '../../domain/orchestration/volume-placement/copies.ts';
 import { pathOfDirectory } from '../../domain/orchestration/volume-placement/directories.ts';
-import { isOutdatedCopy, outdatedProblem } from '../../domain/orchestration/volume-placement/marks.ts';
+import {
+  isOutdatedCopy,
+  outdatedProblem,
+} from '../../domain/orchestration/volume-placement/marks.ts';
 import { goTime } from './meta.ts';
 
 /** Returns the API view of a local volume: its copies on the nodes, and its backups and transfers. `home` is the volume's stored record. */

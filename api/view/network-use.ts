@@ -1,7 +1,11 @@
 import type { Network } from '../../domain/model/objects.ts';
 import type { PortConfig } from '../../domain/model/spec.ts';
 import type { NodeRow, ServiceRow, TableRow, TaskRow } from '../../domain/model/network-rows.ts';
-import { localLabel, networkOfStandIn, standInLabel } from '../../domain/orchestration/network/stand-in.ts';
+import {
+  localLabel,
+  networkOfStandIn,
+  standInLabel,
+} from '../../domain/orchestration/network/stand-in.ts';
 import type { NetworkResource } from '../../engine/engine-networks.ts';
 import { filled } from './meta.ts';
 import { networkView } from './network.ts';

@@ -3,7 +3,12 @@ import type { Node, Service, Task } from '../../domain/model/objects.ts';
 import { endedItself } from '../../domain/model/task-phase.ts';
 import { isUnhealthy } from '../../domain/model/task-status.ts';
 import { DirtyCheck } from '../../domain/orchestration/planners/dirty.ts';
-import { newestOf, type Slot, type SlotKey, slotsOf } from '../../domain/orchestration/replicas/slot.ts';
+import {
+  newestOf,
+  type Slot,
+  type SlotKey,
+  slotsOf,
+} from '../../domain/orchestration/replicas/slot.ts';
 import { isActive, isPaused } from '../../domain/orchestration/planners/update-state.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal, isWanted } from '../../domain/common/task-state.ts';

@@ -1,7 +1,7 @@
 import type { DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
-import { type ComposeProject, withoutUsualNames } from '../../compose/stack-file.ts';
-import type { Submission } from '../../compose/submission.ts';
+import { type ComposeProject, withoutUsualNames } from '../../compose/translate/stack-file.ts';
+import type { Submission } from '../../compose/submit/submission.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import { checkRelease } from '../plan/check.ts';

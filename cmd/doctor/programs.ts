@@ -1,7 +1,12 @@
 import { testedServers } from '../../bus/nats/accelerator.ts';
 import { bundledProgram } from '../../daemon/bundled-programs.ts';
 import type { Finding } from '../../domain/model/finding.ts';
-import { isOlder, type Requirement, requirements, versionIn } from '../../domain/common/requirements.ts';
+import {
+  isOlder,
+  type Requirement,
+  requirements,
+  versionIn,
+} from '../../domain/common/requirements.ts';
 import { isInconclusive, run } from '../../netplane/run.ts';
 
 export const restic: Requirement = {

@@ -2,16 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
 import { reporting } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
-
-export interface LogFlags {
-  readonly host?: string;
-  readonly since?: Date;
-  readonly until?: Date;
-  /** Infinite for all lines. */
-  readonly tail?: number;
-  readonly follow?: boolean;
-  readonly json?: boolean;
-}
+import type { LogFlags } from './flags.ts';
 
 export function addLogsCommand(program: Command): void {
   daemonCommand(

@@ -3,12 +3,7 @@ import { pastPages, pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { showWarning } from '../../client/progress.ts';
-import {
-  DeletedTasks,
-  lifeActions,
-  mayHaveLostTasks,
-  type TaskEvent,
-} from './deleted-tasks.ts';
+import { DeletedTasks, lifeActions, mayHaveLostTasks, type TaskEvent } from './deleted-tasks.ts';
 import { listed } from '../../domain/common/words.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import type { Catalog } from './catalog.ts';

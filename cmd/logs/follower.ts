@@ -2,7 +2,11 @@ import type { WholeLines } from '../../api/logs/whole-lines.ts';
 import { progress } from '../../client/progress.ts';
 import { poolSize } from '../../client/tunnel.ts';
 import type { Lines, TaskLine } from '../../domain/monitoring/logs/merge.ts';
-import { linesDeletedText, linesInDoubtText, nodeAwayText } from '../../domain/monitoring/logs/notices.ts';
+import {
+  linesDeletedText,
+  linesInDoubtText,
+  nodeAwayText,
+} from '../../domain/monitoring/logs/notices.ts';
 import { SeenLines } from '../../domain/monitoring/logs/seen.ts';
 import { setNewest } from '../../domain/common/maps.ts';
 import { filtered, withoutEvidence } from '../../domain/model/docker-api.ts';

@@ -3,7 +3,7 @@ import { WholeLines } from '../../api/logs/whole-lines.ts';
 import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { retry } from '../../client/wait.ts';
-import { failedCheckOf } from '../../compose/health-output.ts';
+import { failedCheckOf } from '../../compose/submit/health-output.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { lineTime, lineTimeAt, type TaskLine } from '../../domain/monitoring/logs/merge.ts';
 import { nodeUnavailableText } from '../../domain/monitoring/logs/notices.ts';

@@ -6,10 +6,14 @@ import { askHost, findHost } from '../../client/ask-daemon.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { isOneOffJob } from '../../compose/stack-api.ts';
-import type { StackDeployOptions } from '../../compose/stack-deploy.ts';
+import type { StackDeployOptions } from '../../compose/submit/stack-deploy.ts';
 import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
-import { rehearse, rehearsedSubmission, withResolveImage } from '../../compose/submission.ts';
+import {
+  rehearse,
+  rehearsedSubmission,
+  withResolveImage,
+} from '../../compose/submit/submission.ts';
 import { showWarnings } from '../release/follow.ts';
 import { checkRelease, type Verdict } from './check.ts';
 

@@ -1,6 +1,6 @@
 import { userMessage } from '../../client/user-message.ts';
 import { anyError, poll, retry } from '../../client/wait.ts';
-import { failureReport, type Named } from '../../compose/failure.ts';
+import { failureReport, type Named } from '../../compose/submit/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';

@@ -1,4 +1,4 @@
-import { Narrator } from '../../compose/narrator.ts';
+import { Narrator } from '../../compose/submit/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { followFetch, hasEnded, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';

@@ -1,10 +1,10 @@
 import { isTunnelLost } from '../../client/ask-daemon.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
-import { failureReport, type Named } from '../../compose/failure.ts';
-import { Narrator } from '../../compose/narrator.ts';
+import { failureReport, type Named } from '../../compose/submit/failure.ts';
+import { Narrator } from '../../compose/submit/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import { withoutWrapping } from '../../compose/stack-deploy.ts';
+import { withoutWrapping } from '../../compose/submit/stack-deploy.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { printableLine } from '../../domain/common/printable.ts';

@@ -1,7 +1,10 @@
 import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/common/errors.ts';
-import type { LocalVolume, LocalVolumeCopy } from '../../domain/interface/operations/local-volume.ts';
+import type {
+  LocalVolume,
+  LocalVolumeCopy,
+} from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
 import { connected } from '../../domain/orchestration/volume-placement/mounts.ts';

@@ -6,7 +6,10 @@ import { errorText } from '../../domain/common/errors.ts';
 import { isLeaderless } from '../../domain/common/fault-reasons.ts';
 import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { volumeMeant, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import {
+  volumeMeant,
+  volumeWord,
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { counting, importArchive, openArchive } from './archive.ts';

@@ -1,5 +1,9 @@
-import { startPeriodAdvice } from '../new-defaults.ts';
-import { type SpecImage, withImage, withKeptDigest } from '../../domain/orchestration/images/kept-digest.ts';
+import { startPeriodAdvice } from '../translate/new-defaults.ts';
+import {
+  type SpecImage,
+  withImage,
+  withKeptDigest,
+} from '../../domain/orchestration/images/kept-digest.ts';
 import type { ContentChange } from '../../domain/model/dependency.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';

@@ -12,8 +12,16 @@ import {
   subjectOf,
   webhookBody,
 } from '../../domain/monitoring/alerts/formats.ts';
-import { connectionError, ehloName, errorInBody } from '../../domain/monitoring/alerts/protocols.ts';
-import { recipientId, type Refusal, refusalText } from '../../domain/monitoring/alert-targets/recipients.ts';
+import {
+  connectionError,
+  ehloName,
+  errorInBody,
+} from '../../domain/monitoring/alerts/protocols.ts';
+import {
+  recipientId,
+  type Refusal,
+  refusalText,
+} from '../../domain/monitoring/alert-targets/recipients.ts';
 import type { Destination } from '../../domain/monitoring/alert-targets/target.ts';
 import { compact } from '../../domain/common/compact.ts';
 import { timeoutSignal } from '../../lib/clock.ts';

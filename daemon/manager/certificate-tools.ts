@@ -4,7 +4,11 @@ import type {
   CertificateTools,
   NodeKey,
 } from '../../actors/node/membership/certificate/certificate-issuer.ts';
-import { certificateLifeMs, type SigningRoot, signingOf } from '../../domain/managers/ca/signing.ts';
+import {
+  certificateLifeMs,
+  type SigningRoot,
+  signingOf,
+} from '../../domain/managers/ca/signing.ts';
 import { errorText, Fault } from '../../domain/common/errors.ts';
 import { idFromBytes } from '../../domain/common/ids.ts';
 import type { Cluster } from '../../domain/model/objects.ts';

@@ -1,7 +1,11 @@
 import { createPublicKey } from 'node:crypto';
 import { Replica } from '../../actors/manager/replica/replica.ts';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
-import { authorityOf, certificateLifeMs, trustedRootsPem } from '../../domain/managers/ca/signing.ts';
+import {
+  authorityOf,
+  certificateLifeMs,
+  trustedRootsPem,
+} from '../../domain/managers/ca/signing.ts';
 import type { Node } from '../../domain/model/objects.ts';
 import type { View } from '../../domain/store/view.ts';
 import { Authority, privateKeyFromPem, publicKeyPin, readCertificate } from '../../pki/mod.ts';

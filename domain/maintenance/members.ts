@@ -4,7 +4,13 @@
  */
 import type { ApiServiceStatus } from '../model/api-service.ts';
 import type { Service } from '../model/objects.ts';
-import { absenceText, isUp, membersOf, quorumsOn, stopObstacle } from '../orchestration/replicas/quorum.ts';
+import {
+  absenceText,
+  isUp,
+  membersOf,
+  quorumsOn,
+  stopObstacle,
+} from '../orchestration/replicas/quorum.ts';
 import { quorumOf } from '../spec/labels/quorum.ts';
 import { hostOfNode, isNodeUp } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';

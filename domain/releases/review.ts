@@ -2,7 +2,13 @@ import { isJob } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import type { Release, StackContent } from '../model/release.ts';
 import { endedItself } from '../model/task-phase.ts';
-import { currentIn, exitsIn, healthIn, presentSlots, replicasIn } from '../orchestration/replicas/exits.ts';
+import {
+  currentIn,
+  exitsIn,
+  healthIn,
+  presentSlots,
+  replicasIn,
+} from '../orchestration/replicas/exits.ts';
 import { earlyCrashMs, isUnknown, isWell, wellForMs } from '../orchestration/replicas/health.ts';
 import type { Plan } from '../orchestration/planners/plan.ts';
 import type { Slot } from '../orchestration/replicas/slot.ts';

@@ -1,6 +1,10 @@
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { pieceBytesOf, type PieceRun, pieceStates } from '../../domain/orchestration/images/pieces.ts';
+import {
+  pieceBytesOf,
+  type PieceRun,
+  pieceStates,
+} from '../../domain/orchestration/images/pieces.ts';
 import { limits } from '../../domain/common/limits.ts';
 
 /** Bytes from `start` to before `end`. */

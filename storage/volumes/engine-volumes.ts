@@ -1,7 +1,10 @@
 import { existsSync } from 'node:fs';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/common/errors.ts';
-import { isDirectory, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeWord,
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import { refusals } from '../../domain/volumes/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';

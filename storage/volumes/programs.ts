@@ -3,7 +3,10 @@ import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { DataSummary } from '../../domain/model/volume-home.ts';
-import { parseSummary, summaryFlags } from '../../domain/orchestration/volume-placement/disk-usage.ts';
+import {
+  parseSummary,
+  summaryFlags,
+} from '../../domain/orchestration/volume-placement/disk-usage.ts';
 import { mountsBelow } from '../mounts.ts';
 import { type Exit, failureOf, startProcess } from '../../lib/process.ts';
 import { firstToEnd } from '../../lib/scopes.ts';

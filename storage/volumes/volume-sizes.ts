@@ -1,4 +1,7 @@
-import { budgetParts, isMeasurementDue } from '../../domain/orchestration/volume-placement/size-budget.ts';
+import {
+  budgetParts,
+  isMeasurementDue,
+} from '../../domain/orchestration/volume-placement/size-budget.ts';
 import { Queue, within } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 

@@ -3,7 +3,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join as pathTo } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { findCompose } from '../../compose/compose.ts';
+import { findCompose } from '../../compose/read/compose.ts';
 import { type CommandResult, run, SLEEP, until } from '../support/engine.ts';
 import { type Host, type Hosts, startHosts } from '../support/hosts.ts';
 import { containerOf, join, said, swarmOfManagers } from '../support/swarm-hosts.ts';

@@ -7,7 +7,12 @@ import { Fault } from '../../domain/common/errors.ts';
 import { clusterSpecForUpdate } from '../../domain/spec/cluster.ts';
 import { caTools, createCluster } from '../../pki/mod.ts';
 import { type Engine, startEngine } from '../support/engine.ts';
-import { clusterWith, keyKinds, opensslKey, opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
+import {
+  clusterWith,
+  keyKinds,
+  opensslKey,
+  opensslRoot,
+} from '../unit/domain/managers/ca/helpers.ts';
 import { openssl } from '../unit/pki/support.ts';
 
 let engine: Engine;

@@ -6,7 +6,7 @@ import { copyFile, mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { findCompose, readProject } from '../../compose/compose.ts';
+import { findCompose, readProject } from '../../compose/read/compose.ts';
 import {
   composeDir,
   composeFixtures,

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { findCompose } from '../../compose/compose.ts';
+import { findCompose } from '../../compose/read/compose.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, WEB_1 } from '../support/engine.ts';
 import { hasCompose } from '../support/has-compose.ts';

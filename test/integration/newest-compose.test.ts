@@ -1,7 +1,7 @@
 import '../support/newest-clients.ts';
 import './compose-up.test.ts';
 import { expect, test } from '@jest/globals';
-import { findCompose } from '../../compose/compose.ts';
+import { findCompose } from '../../compose/read/compose.ts';
 import { runProcess } from '../../lib/process.ts';
 
 // an installed plugin of the docker CLI would take precedence

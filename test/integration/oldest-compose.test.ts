@@ -9,8 +9,8 @@ import {
   type ReadProject,
   readProject,
   serviceNames,
-} from '../../compose/compose.ts';
-import { stackFile } from '../../compose/stack-file.ts';
+} from '../../compose/read/compose.ts';
+import { stackFile } from '../../compose/translate/stack-file.ts';
 import { ownNameLabel } from '../../domain/spec/labels/own-name.ts';
 import {
   composeDir,

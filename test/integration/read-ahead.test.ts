@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { socketHost } from '../../client/ask-daemon.ts';
 import { expectedReads } from '../../compose/plan/read-ahead.ts';
-import { rehearse } from '../../compose/submission.ts';
+import { rehearse } from '../../compose/submit/submission.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 
 const content = {

@@ -2,7 +2,12 @@ import { expect, test } from '@jest/globals';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Mount } from '../../domain/model/spec.ts';
 import { rebootLabels } from '../../domain/spec/labels/reboot.ts';
-import { type Fate, forever, replicas, type SpecPatch } from '../unit/domain/orchestration/planners/world.ts';
+import {
+  type Fate,
+  forever,
+  replicas,
+  type SpecPatch,
+} from '../unit/domain/orchestration/planners/world.ts';
 import { containersOf } from './combination/containers.ts';
 import { reboot } from './combination/reboot.ts';
 import { Scenario } from './combination/scenario.ts';

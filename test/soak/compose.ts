@@ -3,7 +3,7 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { findCompose } from '../../compose/compose.ts';
+import { findCompose } from '../../compose/read/compose.ts';
 import { type Daemon, startDaemon } from '../support/daemon.ts';
 import { type Engine, loadImages, run, startEngine, until } from '../support/engine.ts';
 import { contentVariable, type Project, type Service, withStandIns } from './compose-stand-ins.ts';

@@ -1,9 +1,9 @@
 // Translates a Compose project as `natswarm deploy` does, for a swarm in a given state.
 
-import { adaptProject } from '../../compose/adapt.ts';
-import type { ComposeService, ComposeServices } from '../../compose/service.ts';
+import { adaptProject } from '../../compose/translate/adapt.ts';
+import type { ComposeService, ComposeServices } from '../../compose/translate/service.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import { type ComposeProject, stackFile } from '../../compose/stack-file.ts';
+import { type ComposeProject, stackFile } from '../../compose/translate/stack-file.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 
 export interface Swarm {

@@ -3,7 +3,10 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import writeFileAtomic from 'write-file-atomic';
-import type { LocalVolume, VolumeSnapshot } from '../../domain/interface/operations/local-volume.ts';
+import type {
+  LocalVolume,
+  VolumeSnapshot,
+} from '../../domain/interface/operations/local-volume.ts';
 import { directoryName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { builtEntry, type Daemon, startDaemon } from './daemon.ts';
 import { type Engine, loadImages, run, SLEEP, startEngine, until } from './engine.ts';

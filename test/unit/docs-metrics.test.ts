@@ -3,7 +3,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gauges } from '../../api/metrics/gauges.ts';
 import { timers } from '../../api/metrics/metrics.ts';
-import { kindOf, type ProblemKind, problemKinds } from '../../domain/monitoring/problems/problem.ts';
+import {
+  kindOf,
+  type ProblemKind,
+  problemKinds,
+} from '../../domain/monitoring/problems/problem.ts';
 import { projectRoot } from '../support/project-files.ts';
 
 const names = [...Object.keys(gauges), ...timers.map(({ name }) => name)].toSorted();

@@ -2,7 +2,11 @@
 
 import { expect, test } from '@jest/globals';
 import type { Definition } from '../../domain/interface/operations/definition.ts';
-import { busOperations, definitionOf, operationNames } from '../../domain/interface/operations/mod.ts';
+import {
+  busOperations,
+  definitionOf,
+  operationNames,
+} from '../../domain/interface/operations/mod.ts';
 import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 function fieldsOf({ request, needsOneOf = [] }: Definition): string {

@@ -1,7 +1,10 @@
 import { outcomeOf } from '../../client/ssh.ts';
 import type { RestoreVolume, SwarmRestore } from '../../domain/model/swarm-restore.ts';
 import type { DataSummary } from '../../domain/model/volume-home.ts';
-import { parseSummary, summaryFlags } from '../../domain/orchestration/volume-placement/disk-usage.ts';
+import {
+  parseSummary,
+  summaryFlags,
+} from '../../domain/orchestration/volume-placement/disk-usage.ts';
 import type { Server } from '../node/server.ts';
 
 /** The volumes of a restore that already have data on their servers. A failed measurement leaves the summary empty. */

@@ -3,8 +3,14 @@ import { showStatus, showWarning } from '../../client/progress.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import type { RestoreVolume } from '../../domain/model/swarm-restore.ts';
-import { hasTransferEnded, type LocalVolume } from '../../domain/interface/operations/local-volume.ts';
-import { nestingLevels, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import {
+  hasTransferEnded,
+  type LocalVolume,
+} from '../../domain/interface/operations/local-volume.ts';
+import {
+  nestingLevels,
+  volumeWord,
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import { changeVolume, untilResult } from '../volume/follow.ts';
 
 const reportEveryMs = 2_000;

@@ -4,7 +4,11 @@ import { type Backup, unpackBackup } from '../../actors/manager/replica/backup.t
 import { decodeCheckpoint, encodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
 import type { NodeIdentity, OwnAddresses } from '../../actors/node/identity.ts';
 import { lockOf } from '../../actors/node/manager/log-membership.ts';
-import { authorityOf, certificateLifeMs, trustedRootsPem } from '../../domain/managers/ca/signing.ts';
+import {
+  authorityOf,
+  certificateLifeMs,
+  trustedRootsPem,
+} from '../../domain/managers/ca/signing.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { levelOf, requireLevel } from '../../domain/store/format/levels.ts';
 import type { Node } from '../../domain/model/objects.ts';

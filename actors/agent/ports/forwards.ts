@@ -1,4 +1,7 @@
-import type { PortForward, TaskListener } from '../../../domain/orchestration/network/port-forwards.ts';
+import type {
+  PortForward,
+  TaskListener,
+} from '../../../domain/orchestration/network/port-forwards.ts';
 
 /** The network namespace of a task with published ports. */
 export interface PublishedTask {

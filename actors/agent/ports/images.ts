@@ -1,5 +1,9 @@
 import type { CleanupAsk, ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
-import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/orchestration/images/offer.ts';
+import type {
+  ImageOffer,
+  ImageSource,
+  PinnedImage,
+} from '../../../domain/orchestration/images/offer.ts';
 
 export interface ImageProgress {
   /** Names of the nodes that are sending the image. */

@@ -15,7 +15,10 @@ import { refusedFor } from '../../../domain/common/disk-room.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import type { Lease } from '../../../domain/store/kinds/lease.ts';
 import { limits } from '../../../domain/common/limits.ts';
-import { newMeshPorts, refuseHeldPorts } from '../../../domain/orchestration/network/host-listeners.ts';
+import {
+  newMeshPorts,
+  refuseHeldPorts,
+} from '../../../domain/orchestration/network/host-listeners.ts';
 import { dependencySpecFrom } from '../../../domain/spec/dependency.ts';
 import { networkPluginIn } from '../../../domain/spec/network.ts';
 import { background } from '../../../lib/report.ts';

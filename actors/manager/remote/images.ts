@@ -10,7 +10,11 @@ import { subjects } from '../../../bus/subjects.ts';
 import { wireFaultFrom } from '../../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../../domain/common/errors.ts';
 import { imagesInUse, imagesToKeep } from '../../../domain/orchestration/images/in-use.ts';
-import { onlyPinned, type PinnedImage, sourcesOfOne } from '../../../domain/orchestration/images/offer.ts';
+import {
+  onlyPinned,
+  type PinnedImage,
+  sourcesOfOne,
+} from '../../../domain/orchestration/images/offer.ts';
 import { limits } from '../../../domain/common/limits.ts';
 import { plainFields } from '../../../domain/common/same-data.ts';
 import type { View } from '../../../domain/store/view.ts';

@@ -1,5 +1,9 @@
 import { majorityOf } from '../../../domain/common/majority.ts';
-import { countsForQuorum, isVoter, placedManagers } from '../../../domain/managers/membership/form.ts';
+import {
+  countsForQuorum,
+  isVoter,
+  placedManagers,
+} from '../../../domain/managers/membership/form.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { nodeLossNote, swarmLossNote } from '../../../domain/volumes/discovery/consequences.ts';
 

@@ -1,5 +1,9 @@
 import type { Service, TaskExit } from '../../../domain/model/objects.ts';
-import { outlives, restartDelayMs, withExit } from '../../../domain/orchestration/replicas/health.ts';
+import {
+  outlives,
+  restartDelayMs,
+  withExit,
+} from '../../../domain/orchestration/replicas/health.ts';
 import type { Histories, Step } from './history.ts';
 import { reconfiguredAt } from './service.ts';
 

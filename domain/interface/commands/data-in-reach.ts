@@ -12,7 +12,11 @@ import { isWanted } from '../../common/task-state.ts';
 import { type Claimant, localClaimsOf } from '../../orchestration/volume-placement/claims.ts';
 import { dataName } from '../../orchestration/volume-placement/exclusive-data.ts';
 import { constraintsAllow } from '../../orchestration/volume-placement/homes.ts';
-import { pinnedPathsOf, waysToUnpin, wayToMovePath } from '../../orchestration/volume-placement/host-paths.ts';
+import {
+  pinnedPathsOf,
+  waysToUnpin,
+  wayToMovePath,
+} from '../../orchestration/volume-placement/host-paths.ts';
 import { wayToMoveCopy } from '../../orchestration/volume-placement/outage.ts';
 import { singleDatabasePathOf } from '../../orchestration/volume-placement/single-database.ts';
 

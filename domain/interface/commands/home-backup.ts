@@ -1,5 +1,11 @@
 import { awaitsConsent, managedJobOf, ownJobOf } from '../../volumes/backups/backup.ts';
-import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../../volumes/backups/backup-job.ts';
+import {
+  emptyJob,
+  forced,
+  jobMount,
+  jobName,
+  withJobSettings,
+} from '../../volumes/backups/backup-job.ts';
 import { daemonFault } from '../../common/errors.ts';
 import type { Service } from '../../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../../model/recovery.ts';

@@ -19,7 +19,13 @@ import type { Context, View } from '../../store/view.ts';
 import { bindObstacle } from '../../volumes/transfers/pins.ts';
 import { isPastReturn, memberObstacle, transferFailed } from '../../volumes/transfers/transfer.ts';
 import { presentUsers, slotsMounting } from '../../orchestration/volume-placement/claims.ts';
-import { copyOn, hostOfCopy, newCopy, putHome, spareName } from '../../orchestration/volume-placement/copies.ts';
+import {
+  copyOn,
+  hostOfCopy,
+  newCopy,
+  putHome,
+  spareName,
+} from '../../orchestration/volume-placement/copies.ts';
 import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
 import { staging } from '../../orchestration/volume-placement/lifecycle.ts';
 import { isOutdatedCopy, outdatedProblem } from '../../orchestration/volume-placement/marks.ts';

@@ -10,10 +10,28 @@ import type { View } from '../../store/view.ts';
 import { fateOf, pathReports } from '../../volumes/discovery/directory-checks.ts';
 import { homeAbsence } from '../../volumes/transfers/erasure.ts';
 import { pinsFollowing } from '../../volumes/transfers/pins.ts';
-import { evictions, isOrphanedVolume, slotsMounting, tasksUsing } from '../../orchestration/volume-placement/claims.ts';
-import { hostOfCopy, isAdoptable, newCopy, putHome, volumeOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import {
+  evictions,
+  isOrphanedVolume,
+  slotsMounting,
+  tasksUsing,
+} from '../../orchestration/volume-placement/claims.ts';
+import {
+  hostOfCopy,
+  isAdoptable,
+  newCopy,
+  putHome,
+  volumeOfCopy,
+} from '../../orchestration/volume-placement/copies.ts';
 import { pathOfDirectory } from '../../orchestration/volume-placement/directories.ts';
-import { adopted, contendersOf, givenUp, pruned, staging, vanished } from '../../orchestration/volume-placement/lifecycle.ts';
+import {
+  adopted,
+  contendersOf,
+  givenUp,
+  pruned,
+  staging,
+  vanished,
+} from '../../orchestration/volume-placement/lifecycle.ts';
 import { waysToReplace } from '../../orchestration/volume-placement/outage.ts';
 import { listed } from '../../common/words.ts';
 import { field } from './command.ts';

@@ -1,4 +1,8 @@
-import { keysAfterReturn, refuseFormer, unknownKey } from '../../orchestration/sessions/issued-keys.ts';
+import {
+  keysAfterReturn,
+  refuseFormer,
+  unknownKey,
+} from '../../orchestration/sessions/issued-keys.ts';
 import { Fault } from '../../common/errors.ts';
 import { isId } from '../../common/ids.ts';
 import type { Cluster } from '../../model/objects.ts';

@@ -6,7 +6,12 @@ import { completionOf, isIdle, type Slot } from '../../orchestration/replicas/sl
 import { shellWord } from '../../common/shell.ts';
 import { scheduleOf } from '../../spec/labels/schedule.ts';
 import type { View } from '../../store/view.ts';
-import { exitCount, failureText, lastExitText, lastFailure } from '../../orchestration/planners/failure.ts';
+import {
+  exitCount,
+  failureText,
+  lastExitText,
+  lastFailure,
+} from '../../orchestration/planners/failure.ts';
 import { counted } from '../../common/words.ts';
 import { patienceMs, type Found } from './problem.ts';
 

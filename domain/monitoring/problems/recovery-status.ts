@@ -7,7 +7,12 @@ import {
 import type { RecoveryStatus } from '../../model/api-recovery.ts';
 import { jobRunOf } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
-import { type BackupRecord, isRecoveryOn, type Recovery, recoveryOf } from '../../model/recovery.ts';
+import {
+  type BackupRecord,
+  isRecoveryOn,
+  type Recovery,
+  recoveryOf,
+} from '../../model/recovery.ts';
 import type { VerifyResult, VolumeHome } from '../../model/volume-home.ts';
 import { exemptionOf, hasData, isExcluded, successorOf } from '../../volumes/recovery/jobs.ts';
 import { accessOf, fileWarning, repositoryProblem } from '../../volumes/recovery/repository.ts';

@@ -9,7 +9,12 @@ import { httpRoutesOf } from '../../spec/labels/http.ts';
 import { observeService } from '../../releases/observed-service.ts';
 import { finalExitsOf } from '../../releases/progress.ts';
 import type { View } from '../../store/view.ts';
-import { exitCount, failureText, lastExitText, lastFailure } from '../../orchestration/planners/failure.ts';
+import {
+  exitCount,
+  failureText,
+  lastExitText,
+  lastFailure,
+} from '../../orchestration/planners/failure.ts';
 import type { PlaceSearch } from './place-search.ts';
 import { downSubject, type Found } from './problem.ts';
 import { type Advice, isUndone, stackAdviceFor } from './releases.ts';

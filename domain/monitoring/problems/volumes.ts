@@ -9,7 +9,11 @@ import { tasksOfRun } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { isFailure } from '../../common/task-state.ts';
 import { presentUsers } from '../../orchestration/volume-placement/claims.ts';
-import { areOnNetwork, foundCopies, hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import {
+  areOnNetwork,
+  foundCopies,
+  hostOfCopy,
+} from '../../orchestration/volume-placement/copies.ts';
 import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
 import { continuationsOf, isGone } from '../../orchestration/volume-placement/lost-homes.ts';
 import { isOutdatedCopy, outdatedProblem } from '../../orchestration/volume-placement/marks.ts';

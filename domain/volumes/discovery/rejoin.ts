@@ -16,7 +16,11 @@ import type { Change } from '../../store/changes.ts';
 import { type Home, homesOf, isHome } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { pinsRenamed } from '../transfers/pins.ts';
-import { evictions, slotsMounting, tasksUsing } from '../../orchestration/volume-placement/claims.ts';
+import {
+  evictions,
+  slotsMounting,
+  tasksUsing,
+} from '../../orchestration/volume-placement/claims.ts';
 import { copyOn, namesakesOf, putHome } from '../../orchestration/volume-placement/copies.ts';
 import { rejoined } from '../../orchestration/volume-placement/lifecycle.ts';
 import type { Reports } from '../../orchestration/volume-placement/sizes.ts';

@@ -8,7 +8,12 @@ import { type Change, patchOf } from '../../store/changes.ts';
 import { homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
-import { claimantsOf, ownClaimsOf, serviceOfUser, slotOfUser } from '../../orchestration/volume-placement/claims.ts';
+import {
+  claimantsOf,
+  ownClaimsOf,
+  serviceOfUser,
+  slotOfUser,
+} from '../../orchestration/volume-placement/claims.ts';
 import { copyOn, putHome } from '../../orchestration/volume-placement/copies.ts';
 import { isDirectory } from '../../orchestration/volume-placement/directories.ts';
 import { overlaps, writtenPathsOf } from '../../orchestration/volume-placement/host-paths.ts';

@@ -32,9 +32,19 @@ import {
 } from '../../orchestration/volume-placement/claims.ts';
 import { copiesIn, copyOn, newCopy } from '../../orchestration/volume-placement/copies.ts';
 import { HomeDrafts } from '../../orchestration/volume-placement/drafts.ts';
-import { needsSurvey, stopsUsers, volumesAround } from '../../orchestration/volume-placement/homes.ts';
+import {
+  needsSurvey,
+  stopsUsers,
+  volumesAround,
+} from '../../orchestration/volume-placement/homes.ts';
 import { isUnnamedIn, keptPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
-import { awaiting, confirmed, discovered, diverged, forgotten } from '../../orchestration/volume-placement/lifecycle.ts';
+import {
+  awaiting,
+  confirmed,
+  discovered,
+  diverged,
+  forgotten,
+} from '../../orchestration/volume-placement/lifecycle.ts';
 import { isUnknownMove, lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
 import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
 

@@ -6,8 +6,18 @@ import { volumeLabels } from '../../spec/labels/volume.ts';
 import type { Draft } from '../../store/changes.ts';
 import type { Home } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
-import { type Claimant, chosenPolicyOf, localMountsOf, presentUsers } from '../../orchestration/volume-placement/claims.ts';
-import { areOnNetwork, copiesIn, hostOfCopy, replacedSets } from '../../orchestration/volume-placement/copies.ts';
+import {
+  type Claimant,
+  chosenPolicyOf,
+  localMountsOf,
+  presentUsers,
+} from '../../orchestration/volume-placement/claims.ts';
+import {
+  areOnNetwork,
+  copiesIn,
+  hostOfCopy,
+  replacedSets,
+} from '../../orchestration/volume-placement/copies.ts';
 import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
 import { exclusiveDataOf } from '../../orchestration/volume-placement/exclusive-data.ts';
 import { listed } from '../../common/words.ts';

@@ -26,7 +26,11 @@ import {
   managedJobOf,
   scheduledJobOf,
 } from '../backups/backup.ts';
-import { isOrphanedVolume, presentUsers, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
+import {
+  isOrphanedVolume,
+  presentUsers,
+  volumePolicyOf,
+} from '../../orchestration/volume-placement/claims.ts';
 import { copiesIn, putHome } from '../../orchestration/volume-placement/copies.ts';
 import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
 import { writtenTogether } from '../../orchestration/volume-placement/mounts.ts';

@@ -11,7 +11,11 @@ import { stackOf } from '../../spec/labels/stack.ts';
 import { directoriesLabel, isNodeLocal, keepsAnonymousAt } from '../../spec/labels/volume.ts';
 import type { View } from '../../store/view.ts';
 import { pinningPaths } from '../transfers/pins.ts';
-import { firstSlotOf, stableName, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
+import {
+  firstSlotOf,
+  stableName,
+  volumePolicyOf,
+} from '../../orchestration/volume-placement/claims.ts';
 import {
   cleanPath,
   directoriesIn,

@@ -12,7 +12,11 @@ import { jobName, noImage, secretReference } from '../backups/backup-job.ts';
 import { backupJobOf, secretOfBackups } from '../backups/backup.ts';
 import { spareName } from '../../orchestration/volume-placement/copies.ts';
 import { plainName } from '../../orchestration/volume-placement/directories.ts';
-import { mountsOf, type VolumeUse, type VolumeUses } from '../../orchestration/volume-placement/mounts.ts';
+import {
+  mountsOf,
+  type VolumeUse,
+  type VolumeUses,
+} from '../../orchestration/volume-placement/mounts.ts';
 import { latestTogether } from '../backups/snapshots.ts';
 import { withVerification } from './verification.ts';
 import { checkCommandIn, verifyLabel, type VerifyPlan, verifySecretFile } from './verify-plan.ts';

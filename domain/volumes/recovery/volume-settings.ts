@@ -4,7 +4,11 @@ import { hasBackupLabels, labelsOfMount } from '../../spec/labels/mount.ts';
 import type { NextRun } from '../../spec/labels/schedule.ts';
 import { stackOf } from '../../spec/labels/stack.ts';
 import type { View } from '../../store/view.ts';
-import { type VolumeUse, type VolumeUses, volumeUses } from '../../orchestration/volume-placement/mounts.ts';
+import {
+  type VolumeUse,
+  type VolumeUses,
+  volumeUses,
+} from '../../orchestration/volume-placement/mounts.ts';
 import { readVolumeLabels, type VolumeSettings } from './volume-labels.ts';
 
 export interface VolumeChoices {

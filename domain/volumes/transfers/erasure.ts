@@ -5,8 +5,20 @@ import type { Change } from '../../store/changes.ts';
 import { type Home, homesOf, isSameCopy } from '../../store/homes.ts';
 import { isNodeUp } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
-import { copiesIn, hostOfCopy, isUnfinished, putHome, volumeOfCopy } from '../../orchestration/volume-placement/copies.ts';
-import { erasing, forgotten, kept, modified, untouched } from '../../orchestration/volume-placement/lifecycle.ts';
+import {
+  copiesIn,
+  hostOfCopy,
+  isUnfinished,
+  putHome,
+  volumeOfCopy,
+} from '../../orchestration/volume-placement/copies.ts';
+import {
+  erasing,
+  forgotten,
+  kept,
+  modified,
+  untouched,
+} from '../../orchestration/volume-placement/lifecycle.ts';
 import { observed, type Reports } from '../../orchestration/volume-placement/sizes.ts';
 import { isPastReturn } from './transfer.ts';
 

@@ -2,7 +2,11 @@ import type { MoveMark, VolumeCopy } from '../../model/volume-home.ts';
 import { type Home, homesOf, isHome } from '../../store/homes.ts';
 import { hostOfNode } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
-import { isOutdatedCopy, isUnknownMove, lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
+import {
+  isOutdatedCopy,
+  isUnknownMove,
+  lastMoveOf,
+} from '../../orchestration/volume-placement/marks.ts';
 import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
 
 /**

@@ -25,7 +25,13 @@ import {
   tasksUsing,
 } from '../../orchestration/volume-placement/claims.ts';
 import { copyOn, newCopy, putHome } from '../../orchestration/volume-placement/copies.ts';
-import { aborted, arrived, passed, seen, staging } from '../../orchestration/volume-placement/lifecycle.ts';
+import {
+  aborted,
+  arrived,
+  passed,
+  seen,
+  staging,
+} from '../../orchestration/volume-placement/lifecycle.ts';
 import { lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
 import { fitObstacle } from './fit.ts';
 import { pinsFollowing } from './pins.ts';

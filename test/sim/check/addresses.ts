@@ -1,4 +1,7 @@
-import { networksOfService, networksOfTask } from '../../../domain/orchestration/allocator/wants.ts';
+import {
+  networksOfService,
+  networksOfTask,
+} from '../../../domain/orchestration/allocator/wants.ts';
 import { subnetsOf } from '../../../domain/model/network.ts';
 import type { Network, Task } from '../../../domain/model/objects.ts';
 import { isMeshPort, isOpen, portKey } from '../../../domain/model/ports.ts';

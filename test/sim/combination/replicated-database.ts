@@ -4,7 +4,11 @@ import { planStack } from '../../../domain/interface/commands/releases/plan-stac
 import { type Service, type Task, taskName } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { memberSpecs, type Shape, type Version } from '../../unit/domain/orchestration/replicas/database.ts';
+import {
+  memberSpecs,
+  type Shape,
+  type Version,
+} from '../../unit/domain/orchestration/replicas/database.ts';
 import { advanceFetches } from '../../unit/domain/releases/fetches.ts';
 import { checkQuorum } from '../check/quorum.ts';
 import { containersOf, isUp } from './containers.ts';

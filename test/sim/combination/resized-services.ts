@@ -4,7 +4,11 @@ import type { Mount, UpdateConfig } from '../../../domain/model/spec.ts';
 import { replicasOf } from '../../../domain/orchestration/planners/sleep.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
-import { replicas, seconds, type SpecPatch } from '../../unit/domain/orchestration/planners/world.ts';
+import {
+  replicas,
+  seconds,
+  type SpecPatch,
+} from '../../unit/domain/orchestration/planners/world.ts';
 import { FreeCapacity, type Server, type Shortage } from '../check/free-capacity.ts';
 import { containersOf, isUp, lacksContainers } from './containers.ts';
 import { checkLastReplica } from './last-replica.ts';

@@ -1,6 +1,9 @@
 import { localVolumeView } from '../../../api/view/local-volume.ts';
 import type { LocalVolumeCopy } from '../../../domain/interface/operations/local-volume.ts';
-import { directoryName, isDirectory } from '../../../domain/orchestration/volume-placement/directories.ts';
+import {
+  directoryName,
+  isDirectory,
+} from '../../../domain/orchestration/volume-placement/directories.ts';
 import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import { type Scenario, uploadsPath } from './scenario.ts';
 

@@ -4,7 +4,11 @@ import type {
   ImageProgress,
   LocatedImage,
 } from '../../../actors/agent/ports/images.ts';
-import type { ImageOffer, ImageSource, PinnedImage } from '../../../domain/orchestration/images/offer.ts';
+import type {
+  ImageOffer,
+  ImageSource,
+  PinnedImage,
+} from '../../../domain/orchestration/images/offer.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { LocalImage } from '../../../domain/model/spec.ts';
 import type { Clock } from '../../../lib/clock.ts';

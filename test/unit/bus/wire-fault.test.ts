@@ -1,6 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { wireFault, wireFaultFrom } from '../../../bus/wire-fault.ts';
-import { daemonFault, Fault, lostLeadershipText, noLeaderText } from '../../../domain/common/errors.ts';
+import {
+  daemonFault,
+  Fault,
+  lostLeadershipText,
+  noLeaderText,
+} from '../../../domain/common/errors.ts';
 
 test.each([
   ['a fault', new Fault('NotFound', 'no such node'), 'NotFound', 'manager'],

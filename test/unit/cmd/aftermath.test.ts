@@ -8,7 +8,7 @@ import type { Deps } from '../../../api/call.ts';
 import { serviceStatusHandlers } from '../../../api/operations/service-status.ts';
 import { socketHost } from '../../../client/ask-daemon.ts';
 import { aftermathOf } from '../../../cmd/release/aftermath.ts';
-import { failureReport } from '../../../compose/failure.ts';
+import { failureReport } from '../../../compose/submit/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';
 import { definitionOf } from '../../../domain/interface/operations/mod.ts';
 import type { ReleaseView } from '../../../sdk/release.ts';

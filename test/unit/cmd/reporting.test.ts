@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
 import { socketHost } from '../../../client/ask-daemon.ts';
-import { failureReport } from '../../../compose/failure.ts';
+import { failureReport } from '../../../compose/submit/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';
 import { userMessage } from '../../../client/user-message.ts';
-import { lookupProgress } from '../../../compose/stack-deploy.ts';
+import { lookupProgress } from '../../../compose/submit/stack-deploy.ts';
 import { parseJson } from '../../../lib/parse-json.ts';
 import { frame } from '../../../domain/monitoring/logs/frames.ts';
 

@@ -1,6 +1,9 @@
 import { type Bus, BusError } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { searchMsMax, switchMsMax } from '../../../../domain/orchestration/sessions/leader-search.ts';
+import {
+  searchMsMax,
+  switchMsMax,
+} from '../../../../domain/orchestration/sessions/leader-search.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import type { ProbeHost } from '../../ports.ts';

@@ -1,4 +1,7 @@
-import type { DependencyAnswer, DrivenSecret } from '../../../../domain/orchestration/sessions/dependency.ts';
+import type {
+  DependencyAnswer,
+  DrivenSecret,
+} from '../../../../domain/orchestration/sessions/dependency.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import { driverErrorText } from '../../../../domain/monitoring/redaction/errors.ts';

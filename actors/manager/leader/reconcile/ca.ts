@@ -4,7 +4,11 @@ import { subjects } from '../../../../bus/subjects.ts';
 import { type Membership, membershipOf } from '../../../../domain/managers/ca/membership.ts';
 import { planRotation } from '../../../../domain/managers/ca/plan-rotation.ts';
 import type { IssuerId, LocalCaTools } from '../../../../domain/managers/ca/ports.ts';
-import { type CaAnswer, CaInquiry, type CaQuestion } from '../../../../domain/managers/ca/questions.ts';
+import {
+  type CaAnswer,
+  CaInquiry,
+  type CaQuestion,
+} from '../../../../domain/managers/ca/questions.ts';
 import { wantedRootPem } from '../../../../domain/managers/ca/signing.ts';
 import type { Command, CommandContext } from '../../../../domain/interface/commands/command.ts';
 import { limits } from '../../../../domain/common/limits.ts';

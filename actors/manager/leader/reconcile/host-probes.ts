@@ -2,7 +2,10 @@
 import type { Bus } from '../../../../bus/ports.ts';
 import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
-import { isAnswer, type TaskProbe } from '../../../../domain/orchestration/sessions/stopped-node.ts';
+import {
+  isAnswer,
+  type TaskProbe,
+} from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import type { ProbeHost } from '../../ports.ts';

@@ -5,7 +5,11 @@ import {
   placedManagers,
   membershipEnded,
 } from '../../../../domain/managers/membership/form.ts';
-import { type LogSurvey, type MemberStep, planMembers } from '../../../../domain/managers/membership/plan.ts';
+import {
+  type LogSurvey,
+  type MemberStep,
+  planMembers,
+} from '../../../../domain/managers/membership/plan.ts';
 import type { LogForm, Node } from '../../../../domain/model/objects.ts';
 import { type Applied, type Change, patchNode, patchOf } from '../../../../domain/store/changes.ts';
 import type { View } from '../../../../domain/store/view.ts';

@@ -1,4 +1,7 @@
-import { nodeAnswered, taskProbes } from '../../../../domain/orchestration/sessions/stopped-node.ts';
+import {
+  nodeAnswered,
+  taskProbes,
+} from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { isInStopGrace, isUnanswering } from '../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { hostAnswers, type HostProbePorts, probeEveryMs, taskAnswers } from './host-probes.ts';

@@ -2,7 +2,11 @@ import type { StartAnswer, StartTold } from '../../../../bus/bodies.ts';
 import { hashOf } from '../../../../bus/log-entry.ts';
 import { JournalError } from '../../../../bus/ports.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
-import { type DiskMark, type OwnDisk, whyOlder } from '../../../../domain/managers/membership/starts.ts';
+import {
+  type DiskMark,
+  type OwnDisk,
+  whyOlder,
+} from '../../../../domain/managers/membership/starts.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import { background, type Report } from '../../../../lib/report.ts';
 import { firstToEnd } from '../../../../lib/scopes.ts';

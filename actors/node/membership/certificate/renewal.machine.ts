@@ -1,5 +1,9 @@
 import { assign, fromPromise, setup } from 'xstate';
-import { type HeldCertificate, renewalOf, renewalRetryAt } from '../../../../domain/managers/ca/renewal.ts';
+import {
+  type HeldCertificate,
+  renewalOf,
+  renewalRetryAt,
+} from '../../../../domain/managers/ca/renewal.ts';
 import { errorText } from '../../../../domain/common/errors.ts';
 import { provided, providedStep } from '../../../../supervisors/provided.ts';
 import type { Report } from '../../../../lib/report.ts';

@@ -8,7 +8,11 @@ import { compact } from '../../../common/compact.ts';
 import { directoriesLabel } from '../../../spec/labels/volume.ts';
 import { homesOf } from '../../../store/homes.ts';
 import type { View } from '../../../store/view.ts';
-import { anonymousHomesOf, claimantsOf, stableName } from '../../../orchestration/volume-placement/claims.ts';
+import {
+  anonymousHomesOf,
+  claimantsOf,
+  stableName,
+} from '../../../orchestration/volume-placement/claims.ts';
 import { servicesOfCopy } from '../../../orchestration/volume-placement/copies.ts';
 import {
   directoriesIn,

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { addInterruptions, recordExits } from '../../../../domain/orchestration/sessions/interruption.ts';
+import {
+  addInterruptions,
+  recordExits,
+} from '../../../../domain/orchestration/sessions/interruption.ts';
 import { buildTask } from './builders.ts';
 import { buildAgent } from './harness.ts';
 

@@ -7,7 +7,14 @@ import type { Command, CommandContext } from '../../../../domain/interface/comma
 import { Store } from '../../../../domain/store/store.ts';
 import { MemoryHub } from '../../../support/memory-bus.ts';
 import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
-import { clusterWith, firstRoot, nodeOf, nothing, tools, wall } from '../../domain/managers/ca/helpers.ts';
+import {
+  clusterWith,
+  firstRoot,
+  nodeOf,
+  nothing,
+  tools,
+  wall,
+} from '../../domain/managers/ca/helpers.ts';
 
 /** The leader's reconciler of the CA, with one node that is ready, and what that node was told. */
 function duty() {

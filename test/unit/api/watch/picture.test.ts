@@ -8,7 +8,13 @@ import { slotRows } from '../../../../dashboard/ui/slots.ts';
 import { fromWhole, toWhole, withChanges } from '../../../../dashboard/model/state.ts';
 import { nodeRows, serviceRows } from '../../../../cmd/top/rows.ts';
 import { createTemplate, dispatch, templateWorld } from './template-world.ts';
-import { clusterOf, randomOf, replicas, seconds, World } from '../../domain/orchestration/planners/world.ts';
+import {
+  clusterOf,
+  randomOf,
+  replicas,
+  seconds,
+  World,
+} from '../../domain/orchestration/planners/world.ts';
 
 const atOnce = (): undefined => undefined;
 

@@ -1,4 +1,9 @@
-import { clusterOf, forever, specOf, type World } from '../../domain/orchestration/planners/world.ts';
+import {
+  clusterOf,
+  forever,
+  specOf,
+  type World,
+} from '../../domain/orchestration/planners/world.ts';
 
 export function createTemplate(world: World): string {
   const Mounts = [{ Type: 'volume', Source: 'cache', Target: '/cache' }] as const;

@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { nodesSilent, nodeStops } from '../../../../domain/orchestration/sessions/node-status.ts';
-import { nodeAnswered, taskProbes } from '../../../../domain/orchestration/sessions/stopped-node.ts';
+import {
+  nodeAnswered,
+  taskProbes,
+} from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
 import { affectsSites, sitesOf } from '../../../../domain/proxy/sites.ts';

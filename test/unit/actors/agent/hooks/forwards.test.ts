@@ -2,7 +2,10 @@ import { expect, test } from '@jest/globals';
 import { ForwardsHook } from '../../../../../actors/agent/hooks/forwards.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
-import { portForwards, type TaskListener } from '../../../../../domain/orchestration/network/port-forwards.ts';
+import {
+  portForwards,
+  type TaskListener,
+} from '../../../../../domain/orchestration/network/port-forwards.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { settle } from '../../../../support/settle.ts';
 

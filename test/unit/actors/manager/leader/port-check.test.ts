@@ -4,7 +4,10 @@ import { BusError } from '../../../../../bus/ports.ts';
 import { descriptionFrom } from '../../../../../bus/description.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
-import { newMeshPorts, refuseHeldPorts } from '../../../../../domain/orchestration/network/host-listeners.ts';
+import {
+  newMeshPorts,
+  refuseHeldPorts,
+} from '../../../../../domain/orchestration/network/host-listeners.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
 import { portProblems } from '../../../../../domain/monitoring/problems/ports.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';

@@ -13,7 +13,10 @@ import {
 } from '../../../../../actors/node/membership/membership.machine.ts';
 import { Fault } from '../../../../../domain/common/errors.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
-import type { InitRequest, JoinRequest } from '../../../../../domain/managers/membership/requests.ts';
+import type {
+  InitRequest,
+  JoinRequest,
+} from '../../../../../domain/managers/membership/requests.ts';
 import { settle } from '../../../../support/settle.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 

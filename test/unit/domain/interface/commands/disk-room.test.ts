@@ -1,6 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { commands } from '../../../../../domain/interface/commands/mod.ts';
-import { type Room, refusedFor, roomOf, roomOfMajority } from '../../../../../domain/common/disk-room.ts';
+import {
+  type Room,
+  refusedFor,
+  roomOf,
+  roomOfMajority,
+} from '../../../../../domain/common/disk-room.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 
 const MiB = 1024 * 1024;

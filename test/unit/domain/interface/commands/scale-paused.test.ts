@@ -3,7 +3,13 @@
 import { expect, test } from '@jest/globals';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import { config, images, status } from '../../orchestration/planners/rollout.ts';
-import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../../orchestration/planners/world.ts';
+import {
+  clusterOf,
+  replicas,
+  type SpecPatch,
+  specOf,
+  type World,
+} from '../../orchestration/planners/world.ts';
 
 /** Makes the newest task exit within the update's monitor period. Its successor runs 5 s later. */
 function exitEarly(world: World): void {

@@ -4,7 +4,11 @@ import {
   type OperationName,
   operationNames,
 } from '../../../../../domain/interface/operations/mod.ts';
-import { type Given, readRequest, type Transport } from '../../../../../domain/interface/operations/request.ts';
+import {
+  type Given,
+  readRequest,
+  type Transport,
+} from '../../../../../domain/interface/operations/request.ts';
 
 const read = (name: OperationName, transport: Transport, given: Given) =>
   readRequest(name, definitionOf(name), transport, given);

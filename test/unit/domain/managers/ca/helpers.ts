@@ -1,5 +1,9 @@
 import type { CaTools } from '../../../../../domain/managers/ca/ports.ts';
-import { type CaContext, type CaState, caAfter } from '../../../../../domain/managers/ca/rotation.ts';
+import {
+  type CaContext,
+  type CaState,
+  caAfter,
+} from '../../../../../domain/managers/ca/rotation.ts';
 import { newestLevel } from '../../../../../domain/store/format/levels.ts';
 import type { Cluster, Node } from '../../../../../domain/model/objects.ts';
 import { type CaRequest, clusterDefaults } from '../../../../../domain/spec/cluster.ts';

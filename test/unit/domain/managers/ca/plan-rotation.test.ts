@@ -2,7 +2,10 @@ import { expect, test } from '@jest/globals';
 import { createActor } from 'xstate';
 import { reconcilerLogic } from '../../../../../actors/manager/leader/reconcile/reconciler.machine.ts';
 import { commonPace } from '../../../../../actors/manager/leader/reconcile/reconciler.ts';
-import { planRotation, type RotationPlan } from '../../../../../domain/managers/ca/plan-rotation.ts';
+import {
+  planRotation,
+  type RotationPlan,
+} from '../../../../../domain/managers/ca/plan-rotation.ts';
 import type { Cluster, Node } from '../../../../../domain/model/objects.ts';
 import type { Reason } from '../../../../../domain/model/reason.ts';
 import { Store } from '../../../../../domain/store/store.ts';

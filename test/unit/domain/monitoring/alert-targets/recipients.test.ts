@@ -1,5 +1,9 @@
 import { beforeEach, expect, test } from '@jest/globals';
-import { attemptsMax, deferredMax, type Delivery } from '../../../../../domain/monitoring/alerts/delivery.ts';
+import {
+  attemptsMax,
+  deferredMax,
+  type Delivery,
+} from '../../../../../domain/monitoring/alerts/delivery.ts';
 import { subjectOf } from '../../../../../domain/monitoring/alerts/formats.ts';
 import { AlertedSwarm } from '../../../../support/alerted-swarm.ts';
 

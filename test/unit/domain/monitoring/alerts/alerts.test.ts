@@ -9,7 +9,11 @@ import { destinationIn } from '../../../../../domain/monitoring/alert-targets/ta
 import { AlertTracker } from '../../../../../domain/monitoring/alerts/tracker.ts';
 import { lackOf } from '../../../../../domain/model/engine-disk.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
-import { tenantsOf, unmovableData, volumesOn } from '../../../../../domain/maintenance/dependents.ts';
+import {
+  tenantsOf,
+  unmovableData,
+  volumesOn,
+} from '../../../../../domain/maintenance/dependents.ts';
 import type { Alert } from '../../../../../domain/model/alerting.ts';
 import { Scheduler } from '../../../../../domain/orchestration/scheduler/schedule.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';

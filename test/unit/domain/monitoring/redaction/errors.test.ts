@@ -5,7 +5,10 @@ import type { Task } from '../../../../../domain/model/objects.ts';
 import type { ContainerSpec, Labels, TaskSpec } from '../../../../../domain/model/spec.ts';
 import { isStartFailure } from '../../../../../domain/model/task-phase.ts';
 import { outputMark, verifyLabel } from '../../../../../domain/volumes/recovery/verify-plan.ts';
-import { driverErrorText, taskErrorText } from '../../../../../domain/monitoring/redaction/errors.ts';
+import {
+  driverErrorText,
+  taskErrorText,
+} from '../../../../../domain/monitoring/redaction/errors.ts';
 import { quote } from '../../../../../domain/spec/go-text.ts';
 import { buildTask } from '../../../actors/agent/builders.ts';
 

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { choosePieces, type Holder, pieceBytesOf } from '../../../../../domain/orchestration/images/pieces.ts';
+import {
+  choosePieces,
+  type Holder,
+  pieceBytesOf,
+} from '../../../../../domain/orchestration/images/pieces.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import { Random } from '../../../../../simulation/random.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { areEqualBuilds } from '../../../../../compose/equal-builds.ts';
+import { areEqualBuilds } from '../../../../../compose/translate/equal-builds.ts';
 import { isSameBuild } from '../../../../../domain/orchestration/images/same-build.ts';
 
 const image = {

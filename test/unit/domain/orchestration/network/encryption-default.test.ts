@@ -2,7 +2,11 @@ import { describe, expect, test } from '@jest/globals';
 import { nodesTableId } from '../../../../../domain/model/network-rows.ts';
 import type { Cluster, NodeDescription } from '../../../../../domain/model/objects.ts';
 import { recoveryId } from '../../../../../domain/model/recovery.ts';
-import { ingressOf, tablesOfNode, tableOf } from '../../../../../domain/orchestration/network/table.ts';
+import {
+  ingressOf,
+  tablesOfNode,
+  tableOf,
+} from '../../../../../domain/orchestration/network/table.ts';
 import { touchedRows } from '../../../../../domain/orchestration/network/touched.ts';
 import { encryptionProblems } from '../../../../../domain/monitoring/problems/encryption.ts';
 import { type Change, patchNode, patchOf } from '../../../../../domain/store/changes.ts';

@@ -2,7 +2,10 @@ import { expect, test } from '@jest/globals';
 import { modeReplyFrom, tunnelReportFrom } from '../../../../../bus/probe-bodies.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import { mtuOption } from '../../../../../domain/model/network.ts';
-import { declaredMtuOf, encryptsTraffic } from '../../../../../domain/orchestration/network/encryption.ts';
+import {
+  declaredMtuOf,
+  encryptsTraffic,
+} from '../../../../../domain/orchestration/network/encryption.ts';
 import { exposureFinding } from '../../../../../domain/orchestration/network/exposure.ts';
 import {
   planProbes,

@@ -1,7 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import type { NodeDescription } from '../../../../../domain/model/objects.ts';
 import { rowKey, type TableRow } from '../../../../../domain/model/network-rows.ts';
-import { ingressOf, tablesOfNode, tableOf, tableRowOf } from '../../../../../domain/orchestration/network/table.ts';
+import {
+  ingressOf,
+  tablesOfNode,
+  tableOf,
+  tableRowOf,
+} from '../../../../../domain/orchestration/network/table.ts';
 import { TableDigest } from '../../../../../domain/orchestration/network/table-digest.ts';
 import { touchedRows } from '../../../../../domain/orchestration/network/touched.ts';
 import type { Change } from '../../../../../domain/store/changes.ts';

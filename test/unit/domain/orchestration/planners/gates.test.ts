@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { planWake, replicasOf, scaledTo } from '../../../../../domain/orchestration/planners/sleep.ts';
+import {
+  planWake,
+  replicasOf,
+  scaledTo,
+} from '../../../../../domain/orchestration/planners/sleep.ts';
 import { breaks, broken, config, images, status } from './rollout.ts';
 import {
   clusterOf,

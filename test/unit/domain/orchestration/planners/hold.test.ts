@@ -1,6 +1,9 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { lostTaskEvents } from '../../../../../api/clients/change-event.ts';
-import { clientOf, revokedBy } from '../../../../../domain/orchestration/sessions/client-identity.ts';
+import {
+  clientOf,
+  revokedBy,
+} from '../../../../../domain/orchestration/sessions/client-identity.ts';
 import { nodeHello } from '../../../../../domain/orchestration/sessions/engine-status.ts';
 import { nodeLeft, nodeStops } from '../../../../../domain/orchestration/sessions/node-status.ts';
 import { taskReports } from '../../../../../domain/orchestration/sessions/reports.ts';

@@ -4,7 +4,10 @@ import { endStatus } from '../../../../../actors/agent/task-status.ts';
 import { jobEndOf } from '../../../../../domain/model/mode.ts';
 import { hasFinalLogs } from '../../../../../domain/orchestration/planners/job-end.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
-import { type Restored, restoredState } from '../../../../../domain/volumes/recovery/restored-state.ts';
+import {
+  type Restored,
+  restoredState,
+} from '../../../../../domain/volumes/recovery/restored-state.ts';
 import { clusterDefaults } from '../../../../../domain/spec/cluster.ts';
 import { servicesOf } from '../../../../../domain/releases/content.ts';
 import { statusReportOf } from '../../../../../domain/releases/status-report.ts';

@@ -3,7 +3,10 @@
 import { expect, test } from '@jest/globals';
 import type { Node } from '../../../../../domain/model/objects.ts';
 import type { Reason } from '../../../../../domain/model/reason.ts';
-import { nodeReasons, serviceReasons } from '../../../../../domain/orchestration/planners/reasons.ts';
+import {
+  nodeReasons,
+  serviceReasons,
+} from '../../../../../domain/orchestration/planners/reasons.ts';
 import { NetworkWorld } from '../allocator/world.ts';
 import { replicas, World } from './world.ts';
 

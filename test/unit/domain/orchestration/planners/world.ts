@@ -1,7 +1,10 @@
 import { nextRun } from '../../../../../actors/manager/leader/next-run.ts';
 import { sha256 } from '../../../../../actors/manager/leader/sha256.ts';
 import { Allocator } from '../../../../../domain/orchestration/allocator/allocator.ts';
-import { nodeReady, nodesSilent } from '../../../../../domain/orchestration/sessions/node-status.ts';
+import {
+  nodeReady,
+  nodesSilent,
+} from '../../../../../domain/orchestration/sessions/node-status.ts';
 import { taskReports } from '../../../../../domain/orchestration/sessions/reports.ts';
 import type { CommandContext } from '../../../../../domain/interface/commands/command.ts';
 import { commands } from '../../../../../domain/interface/commands/mod.ts';
@@ -21,8 +24,14 @@ import { withSpec } from '../../../../../domain/orchestration/planners/next-vers
 import type { Plan } from '../../../../../domain/orchestration/planners/plan.ts';
 import { planNode } from '../../../../../domain/orchestration/planners/plan-node.ts';
 import { planService } from '../../../../../domain/orchestration/planners/plan-service.ts';
-import { soleWritersOn, writersProbed } from '../../../../../domain/orchestration/planners/sole-writer.ts';
-import { type RealUse, unknownUse } from '../../../../../domain/orchestration/scheduler/real-use.ts';
+import {
+  soleWritersOn,
+  writersProbed,
+} from '../../../../../domain/orchestration/planners/sole-writer.ts';
+import {
+  type RealUse,
+  unknownUse,
+} from '../../../../../domain/orchestration/scheduler/real-use.ts';
 import { Scheduler } from '../../../../../domain/orchestration/scheduler/schedule.ts';
 import { clusterDefaults } from '../../../../../domain/spec/cluster.ts';
 import { keepsAnonymousAt } from '../../../../../domain/spec/labels/volume.ts';

@@ -1,12 +1,19 @@
 // Members of a replicated database in backups, reboots, moves, placement and advice.
 
 import { describe, expect, test } from '@jest/globals';
-import { obstacleOn, quorumStatusOf, warningsOn } from '../../../../../domain/maintenance/members.ts';
+import {
+  obstacleOn,
+  quorumStatusOf,
+  warningsOn,
+} from '../../../../../domain/maintenance/members.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import { Balance } from '../../../../../domain/orchestration/scheduler/balance.ts';
 import { nodeLossNote } from '../../../../../domain/volumes/discovery/consequences.ts';
-import { advanceTransfer, type Transferred } from '../../../../../domain/volumes/transfers/transfer.ts';
+import {
+  advanceTransfer,
+  type Transferred,
+} from '../../../../../domain/volumes/transfers/transfer.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
 import { range } from '../../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf } from '../planners/world.ts';

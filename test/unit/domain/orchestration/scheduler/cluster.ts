@@ -1,7 +1,10 @@
 import { newestLevel } from '../../../../../domain/store/format/levels.ts';
 import type { Node, Task } from '../../../../../domain/model/objects.ts';
 import type { Placement, PortConfig, TaskSpec } from '../../../../../domain/model/spec.ts';
-import { Scheduler, type SchedulerPass } from '../../../../../domain/orchestration/scheduler/schedule.ts';
+import {
+  Scheduler,
+  type SchedulerPass,
+} from '../../../../../domain/orchestration/scheduler/schedule.ts';
 import type { Change } from '../../../../../domain/store/changes.ts';
 import { Store } from '../../../../../domain/store/store.ts';
 

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { engineHeard, isNews, nodeHello } from '../../../../../domain/orchestration/sessions/engine-status.ts';
+import {
+  engineHeard,
+  isNews,
+  nodeHello,
+} from '../../../../../domain/orchestration/sessions/engine-status.ts';
 import { nodeLeft, nodesSilent } from '../../../../../domain/orchestration/sessions/node-status.ts';
 import { sessionFailed } from '../../../../../domain/orchestration/sessions/session-failure.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';

@@ -1,5 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
-import { type BudgetVerdict, MessageBudget } from '../../../../../domain/orchestration/sessions/budget.ts';
+import {
+  type BudgetVerdict,
+  MessageBudget,
+} from '../../../../../domain/orchestration/sessions/budget.ts';
 import { nodeHello } from '../../../../../domain/orchestration/sessions/engine-status.ts';
 import { nodeFloods } from '../../../../../domain/orchestration/sessions/flood.ts';
 import { limits } from '../../../../../domain/common/limits.ts';

@@ -1,7 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { retryPauseMs } from '../../../../../actors/agent/uplink.ts';
 import { DialPace } from '../../../../../bus/nats/dialer.ts';
-import { searchMs, searchMsMax } from '../../../../../domain/orchestration/sessions/leader-search.ts';
+import {
+  searchMs,
+  searchMsMax,
+} from '../../../../../domain/orchestration/sessions/leader-search.ts';
 
 const sum = (all: readonly number[]): number => all.reduce((a, b) => a + b, 0);
 

@@ -1,6 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
 import { packedBytes } from '../../../../../bus/codec.ts';
-import { type AssignmentPart, Outbox } from '../../../../../domain/orchestration/sessions/outbox.ts';
+import {
+  type AssignmentPart,
+  Outbox,
+} from '../../../../../domain/orchestration/sessions/outbox.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import type { TaskState } from '../../../../../domain/common/task-state.ts';

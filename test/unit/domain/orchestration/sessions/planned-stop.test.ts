@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { nodeHello } from '../../../../../domain/orchestration/sessions/engine-status.ts';
-import { nodesSilent, nodeStops } from '../../../../../domain/orchestration/sessions/node-status.ts';
+import {
+  nodesSilent,
+  nodeStops,
+} from '../../../../../domain/orchestration/sessions/node-status.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';
 import { replicas, World } from '../planners/world.ts';
 

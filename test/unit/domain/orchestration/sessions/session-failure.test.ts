@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { nodeReady, nodesSilent } from '../../../../../domain/orchestration/sessions/node-status.ts';
+import {
+  nodeReady,
+  nodesSilent,
+} from '../../../../../domain/orchestration/sessions/node-status.ts';
 import { taskReports } from '../../../../../domain/orchestration/sessions/reports.ts';
 import { sessionFailed } from '../../../../../domain/orchestration/sessions/session-failure.ts';
 import { limits } from '../../../../../domain/common/limits.ts';

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { clientProbes, hostProbed } from '../../../../../domain/orchestration/sessions/unreachable-node.ts';
+import {
+  clientProbes,
+  hostProbed,
+} from '../../../../../domain/orchestration/sessions/unreachable-node.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import { isUnreachable } from '../../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';

@@ -2,7 +2,10 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { limits } from '../../../../../domain/common/limits.ts';
-import { advanceTransfer, type Transferred } from '../../../../../domain/volumes/transfers/transfer.ts';
+import {
+  advanceTransfer,
+  type Transferred,
+} from '../../../../../domain/volumes/transfers/transfer.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
 import { clusterOf, replicas, type World } from '../planners/world.ts';
 

@@ -3,7 +3,10 @@ import { schedules } from '../../../../../actors/manager/leader/reconcile/schedu
 import type { VolumeCopy } from '../../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import type { Home } from '../../../../../domain/store/homes.ts';
-import { nodeLossNote, swarmLossNote } from '../../../../../domain/volumes/discovery/consequences.ts';
+import {
+  nodeLossNote,
+  swarmLossNote,
+} from '../../../../../domain/volumes/discovery/consequences.ts';
 import { newCopy, putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
 import { range } from '../../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../planners/world.ts';

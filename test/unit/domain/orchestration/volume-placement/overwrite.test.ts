@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { parseSummary } from '../../../../../domain/orchestration/volume-placement/disk-usage.ts';
-import { occupiedTargetText, summaryText } from '../../../../../domain/orchestration/volume-placement/overwrite.ts';
+import {
+  occupiedTargetText,
+  summaryText,
+} from '../../../../../domain/orchestration/volume-placement/overwrite.ts';
 
 test.each([
   ['86400', '4 KiB, last modified 1970-01-02 00:00 UTC'],

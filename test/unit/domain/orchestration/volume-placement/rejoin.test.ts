@@ -7,7 +7,10 @@ import { patchNode } from '../../../../../domain/store/changes.ts';
 import { isNodeUp } from '../../../../../domain/store/lookups.ts';
 import { planRejoins } from '../../../../../domain/volumes/discovery/rejoin.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
-import { measured, type Reports } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import {
+  measured,
+  type Reports,
+} from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { replicas } from '../planners/world.ts';
 import {
   bind,

@@ -4,7 +4,10 @@ import type { Task } from '../../../../../domain/model/objects.ts';
 import type { Labels } from '../../../../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../../../../domain/spec/labels/volume.ts';
 import { isWanted } from '../../../../../domain/common/task-state.ts';
-import { isOrphanedVolume, tasksUsing } from '../../../../../domain/orchestration/volume-placement/claims.ts';
+import {
+  isOrphanedVolume,
+  tasksUsing,
+} from '../../../../../domain/orchestration/volume-placement/claims.ts';
 import { advanceTransfer } from '../../../../../domain/volumes/transfers/transfer.ts';
 import {
   clusterOf,

@@ -1,6 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { volumeDevicesOf } from '../../../../../actors/manager/remote/storage.ts';
-import { reportedValues, serverAddressIn } from '../../../../../domain/volumes/discovery/devices.ts';
+import {
+  reportedValues,
+  serverAddressIn,
+} from '../../../../../domain/volumes/discovery/devices.ts';
 import { World } from '../../interface/commands/helpers.ts';
 
 test.each([

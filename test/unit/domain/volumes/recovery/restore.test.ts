@@ -6,8 +6,15 @@ import type { Node } from '../../../../../domain/model/objects.ts';
 import type { SwarmRestore } from '../../../../../domain/model/swarm-restore.ts';
 import type { VolumeCopy } from '../../../../../domain/model/volume-home.ts';
 import { planService } from '../../../../../domain/orchestration/planners/plan-service.ts';
-import { mapNodes, type NewServer, restoreServers } from '../../../../../domain/volumes/recovery/node-map.ts';
-import { type FoundSnapshot, restoreVolumes } from '../../../../../domain/volumes/recovery/restore-plan.ts';
+import {
+  mapNodes,
+  type NewServer,
+  restoreServers,
+} from '../../../../../domain/volumes/recovery/node-map.ts';
+import {
+  type FoundSnapshot,
+  restoreVolumes,
+} from '../../../../../domain/volumes/recovery/restore-plan.ts';
 import { restoredState } from '../../../../../domain/volumes/recovery/restored-state.ts';
 import { drillRefusal } from '../../../../../domain/orchestration/scheduler/drill.ts';
 import { nodeMatches, parseConstraints } from '../../../../../domain/spec/constraint.ts';

@@ -18,7 +18,11 @@ import { verifyPlanOf } from '../../../../../domain/volumes/recovery/verify-plan
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import { backupTermsOf } from '../../../../../domain/orchestration/volume-placement/backup-terms.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
-import { expiredSnapshots, latestTogether, runIdOf } from '../../../../../domain/volumes/backups/snapshots.ts';
+import {
+  expiredSnapshots,
+  latestTogether,
+  runIdOf,
+} from '../../../../../domain/volumes/backups/snapshots.ts';
 import { RecoveryWorld, volume } from './world.ts';
 
 function database(labels: Labels = { 'natswarm.backup.check': 'query' }): RecoveryWorld {

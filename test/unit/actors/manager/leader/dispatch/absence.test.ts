@@ -2,7 +2,10 @@ import { expect, test } from '@jest/globals';
 import { awaitReturn } from '../../../../../../actors/manager/leader/dispatch/absence.ts';
 import type { ProbeHost } from '../../../../../../actors/manager/ports.ts';
 import { BusError } from '../../../../../../bus/ports.ts';
-import { searchMsMax, switchMsMax } from '../../../../../../domain/orchestration/sessions/leader-search.ts';
+import {
+  searchMsMax,
+  switchMsMax,
+} from '../../../../../../domain/orchestration/sessions/leader-search.ts';
 import type { View } from '../../../../../../domain/store/view.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { newCopy, putHome } from '../../../../../../domain/orchestration/volume-placement/copies.ts';
+import {
+  newCopy,
+  putHome,
+} from '../../../../../../domain/orchestration/volume-placement/copies.ts';
 import { service, Shop } from '../../../releases/world.ts';
 
 function db(Source: string, node: string) {

@@ -1,0 +1,250 @@
+import { statSync } from 'node:fs';
+import { relative, resolve } from 'node:path';
+import { hostnameOf } from '../../domain/model/api-node.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { hasHome, type LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { directoriesLabel } from '../../domain/spec/labels/volume.ts';
+import { changedMounts } from '../../domain/volumes/discovery/directory-checks.ts';
+import {
+  directoriesIn,
+  isWithin,
+} from '../../domain/orchestration/volume-placement/directories.ts';
+import type { Before } from './left-behind.ts';
+import { lastNodesOf, type PinTarget } from '../translate/pin.ts';
+import { isPlaceholder } from './placeholders.ts';
+import type { DirectoryVolume } from '../translate/portable-mounts.ts';
+import { type ComposeMount, pathOfMount } from '../read/project-path.ts';
+import type { StackApi } from '../stack-api.ts';
+import type { ComposeProject } from '../translate/stack-file.ts';
+import { deployedAs } from '../translate/stateful.ts';
+
+/*
+ * `./data` is a different directory in each checkout and on each manager. A deploy is refused if a service would write to one without
+ * data, while the directory that it replaces has some. That earlier directory is:
+ *
+ * 1. the one that the deployed service mounts at the same target; or else
+ * 2. a recorded one that the stack's services have used as the same project path; or else
+ * 3. the same path on its recorded home (the node that holds its data), if that is another node.
+ */
+
+/** Reports whether a directory on this machine has no data apart from ignored files, by the same rule as the nodes use. */
+export type HoldsNothing = (path: string, isIgnored?: typeof isPlaceholder) => Promise<boolean>;
+
+interface Swarm extends Before, PinTarget {
+  readonly holdsNothing: HoldsNothing;
+}
+
+/** A writable mount of a project directory on this machine. */
+interface ProjectMount {
+  readonly service: string;
+  readonly target: string;
+  readonly path: string;
+  /** The path relative to the project. */
+  readonly inProject: string;
+}
+
+/** A directory that may have a mount's earlier data. */
+interface Origin {
+  readonly path: string;
+  readonly hostname: string;
+  readonly isHere: boolean;
+  readonly record?: LocalVolume;
+  /** A deployed service mounts it, so it cannot be released. */
+  readonly isInUse: boolean;
+}
+
+/** Throws if a service would start on an empty project directory instead of its data. */
+export async function refuseEmptyDirectories(
+  api: Pick<StackApi, 'survey'>,
+  project: ComposeProject,
+  volumes: readonly DirectoryVolume[],
+  swarm: Swarm,
+): Promise<void> {
+  const mounts = projectMounts(project, volumes, swarm);
+  const suspects: (readonly [ProjectMount, Origin])[] = [];
+  for (const mount of mounts)
+    for (const origin of originsOf(mount, mounts, project, swarm))
+      if (await leavesDataBehind(mount, origin, swarm)) suspects.push([mount, origin]);
+  // The nodes can inspect directories that this user cannot read.
+  const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
+  const lines = suspects
+    .filter(([, { record }]) => !surveyed.some(({ ID, Absent }) => Absent && ID === record?.ID))
+    .map(([mount, origin]) => refusalText(mount, origin));
+  if (lines.length > 0)
+    throw new Error(
+      `nothing was deployed, because services would start without their data:\n  ${lines.join('\n  ')}`,
+    );
+}
+
+/** Reports whether the mount has no data while its origin may have some. */
+async function leavesDataBehind(
+  { path }: ProjectMount,
+  origin: Origin,
+  swarm: Swarm,
+): Promise<boolean> {
+  if (!(await lacksData(path, swarm, isPlaceholder))) return false;
+  if (!origin.isHere) return true;
+  // If the mount has only placeholders such as a README, they are ignored in the origin too, because every clone has them.
+  const hasPlaceholders = !(await lacksData(path, swarm));
+  const isIgnored = hasPlaceholders ? isPlaceholder : undefined;
+  return !(await lacksData(swarm.resolve(origin.path), swarm, isIgnored));
+}
+
+function refusalText({ service, path, inProject }: ProjectMount, origin: Origin): string {
+  const { hostname, record, isInUse } = origin;
+  const startEmpty =
+    record && !isInUse
+      ? `run "natswarm volume release ${shellWord(record.Path ?? record.ID)}"`
+      : `deploy with --allow-unsafe. If it never needs its data or a backup, add "${inProject.startsWith('../') ? '' : './'}${inProject}=none" to the label ${directoriesLabel} in deploy.labels`;
+  return `${service}: ${path} is missing or empty, and the data is in ${origin.path} on node ${hostname}. Deploy from that checkout, or copy the data here while the service is stopped. To start empty, ${startEmpty}.`;
+}
+
+/** Reports whether the path is absent, an empty file, or a directory without data. An unreadable path counts as having data. */
+async function lacksData(
+  path: string,
+  { holdsNothing }: Swarm,
+  isIgnored?: typeof isPlaceholder,
+): Promise<boolean> {
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined) return true;
+    return stats.isFile() ? stats.size === 0 : await holdsNothing(path, isIgnored);
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the writable mounts whose data comes from this machine: those pinned here, and those whose volume this deploy would fill. */
+function projectMounts(
+  { services = {} }: ComposeProject,
+  volumes: readonly DirectoryVolume[],
+  swarm: Swarm,
+): readonly ProjectMount[] {
+  const { stack, projectDir, tracked } = swarm;
+  const excluded = Object.values(services)
+    .flatMap(({ deploy }) => directoriesIn(deploy?.labels))
+    .filter(({ method }) => method === 'none')
+    .map(({ path }) => resolve(projectDir, path.replaceAll('$$', '$')));
+  const placeOf = (mount: ComposeMount): Pick<ProjectMount, 'path' | 'inProject'> | undefined => {
+    const inProject = mount['x-project-path'];
+    if (inProject !== undefined)
+      return mount['x-on-pinned-node'] ? undefined : { path: pathOfMount(mount), inProject };
+    const volume = volumes.find(({ name }) => name === `${stack}_${mount.source}`);
+    if (volume === undefined || volume.isExcluded || hasHome(tracked, volume.name))
+      return undefined;
+    return { path: volume.dir, inProject: relative(projectDir, volume.dir) };
+  };
+  return Object.entries(services).flatMap(([service, { volumes: mounts = [] }]) =>
+    mounts.flatMap((mount) => {
+      const place = mount.read_only
+        ? undefined
+        : (placeOf(mount) ?? besideProject(service, mount, swarm));
+      if (place === undefined || excluded.some((dir) => isWithin(place.path, dir))) return [];
+      return { ...place, service, target: mount.target ?? '' };
+    }),
+  );
+}
+
+const deployedMounts = (service: ApiService | undefined) =>
+  service?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
+
+/**
+ * Returns the location of a mount such as `../data` if the deployed service has it under another parent. Such a path is outside the
+ * project, but differs between checkouts too.
+ */
+function besideProject(
+  service: string,
+  mount: ComposeMount,
+  swarm: Swarm,
+): Pick<ProjectMount, 'path' | 'inProject'> | undefined {
+  if (mount.type !== 'bind' || swarm.here === undefined) return undefined;
+  const path = pathOfMount(mount);
+  const inProject = relative(swarm.projectDir, path);
+  const [change] = changedMounts(deployedMounts(deployedAs(swarm, service)), [
+    { Source: path, Target: mount.target ?? '' },
+  ]);
+  const tail = inProject.replace(/^(?:\.\.\/)+/, '/');
+  return tail !== inProject && change?.from.endsWith(tail) ? { path, inProject } : undefined;
+}
+
+/** Returns the directories that may hold a mount's earlier data, by the rules at the top of this file. */
+function originsOf(
+  mount: ProjectMount,
+  mounts: readonly ProjectMount[],
+  project: ComposeProject,
+  swarm: Swarm,
+): readonly Origin[] {
+  const deployed = deployedAs(swarm, mount.service);
+  const [change] = changedMounts(deployedMounts(deployed), [
+    { Source: mount.path, Target: mount.target },
+  ]);
+  if (deployed && change?.from.startsWith('/')) return mountedOrigins(change.from, deployed, swarm);
+
+  const { stack, services, tracked, here } = swarm;
+  const own = new Set([
+    ...Object.keys(project.services ?? {}).map((name) => `${stack}_${name}`),
+    ...services.map(({ Spec }) => Spec.Name),
+  ]);
+  const isMounted = services.flatMap(deployedMounts).some(({ Source }) => Source === mount.path);
+  return tracked.flatMap((record) => {
+    const homes = record.Copies.filter(({ State }) => State === 'live');
+    const isSamePath = record.Path === mount.path;
+    if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
+    if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
+    const fitting = homes.filter(({ Users, FormerUsers = [], Available }) => {
+      if (!isSamePath) return [...Users, ...FormerUsers].some((user) => own.has(user));
+      const isOfOtherStack = Users.some((user) => !own.has(user));
+      // A deployed service waits for the restore of a lost home.
+      const awaitsRestore = !Available && Users.length > 0;
+      return !isOfOtherStack && !awaitsRestore;
+    });
+    return fitting.map((home) => originAt(record.Path ?? '', record, home, swarm));
+  });
+}
+
+const originAt = (
+  path: string,
+  record: LocalVolume,
+  { NodeID, Hostname, Users }: LocalVolume['Copies'][number],
+  { here }: Swarm,
+): Origin => ({
+  path,
+  record,
+  hostname: Hostname,
+  isHere: NodeID === here?.ID,
+  isInUse: Users.length > 0,
+});
+
+/** Returns the nodes' directories in which the deployed service has this source. If it is untracked, only this machine is checked. */
+function mountedOrigins(path: string, deployed: ApiService, swarm: Swarm): readonly Origin[] {
+  const { tracked, here } = swarm;
+  const recorded = tracked
+    .filter(({ Path }) => Path !== undefined && isWithin(path, Path))
+    .flatMap((record) =>
+      record.Copies.filter(({ Users }) => Users.includes(deployed.Spec.Name)).map((home) =>
+        originAt(path, record, home, swarm),
+      ),
+    );
+  if (recorded.length > 0 || here === undefined) return recorded;
+  const hasRunElsewhere = lastNodesOf(deployed, swarm).some((id) => id !== here.ID);
+  return hasRunElsewhere ? [] : [{ path, hostname: hostnameOf(here), isHere: true, isInUse: true }];
+}
+
+/** Reports whether the tracked directory is this mount's project path in another checkout, which the project no longer mounts. */
+function isEarlierPathOf(
+  mount: ProjectMount,
+  { Path = '' }: LocalVolume,
+  mounts: readonly ProjectMount[],
+  { services = {} }: ComposeProject,
+): boolean {
+  const matches = ({ inProject }: ProjectMount): boolean => Path.endsWith(`/${inProject}`);
+  // `/old/redis/data` belongs to `./redis/data` rather than to `./data`.
+  const hasBetterMatch = mounts.some(
+    (other) => matches(other) && other.inProject.length > mount.inProject.length,
+  );
+  const isStillMounted = Object.values(services)
+    .flatMap(({ volumes = [] }) => volumes)
+    .some((one) => isWithin(pathOfMount(one), Path));
+  return matches(mount) && !hasBetterMatch && !isStillMounted;
+}

@@ -1,0 +1,135 @@
+// Notes about Compose fields that are deployed unchanged, but behave differently in a swarm.
+import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
+import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
+import type { Note } from '../translate/kept-fields.ts';
+import type { ComposeService, ComposeServices } from '../translate/service.ts';
+
+export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note: Note): void {
+  // A global service is meant to see only its own node, so it gets just a remark.
+  const kind = deploy?.mode?.startsWith('global') ? 'remark' : undefined;
+  for (const { type, source = '' } of volumes)
+    if (type === 'bind' && isDockerSocket(source))
+      note(
+        `volumes ${source}`,
+        'the service sees only the containers of its own node, and they lack Compose’s names and labels; to show it the swarm’s services, run it on a manager after "natswarm install --take-socket"',
+        kind,
+      );
+}
+
+/** Notes a service's names that equal a routed domain. Inside the stack, they take precedence over public DNS. */
+export function noteRoutedNames(
+  {
+    hostname,
+    container_name,
+    links = [],
+    networks = {},
+    'x-original-name': original,
+  }: ComposeService,
+  services: ComposeServices,
+  note: Note,
+): void {
+  const domains = Object.values(services)
+    .flatMap(({ deploy }) => httpRoutesOf(deploy?.labels) ?? [])
+    .flatMap(({ hosts }) => hosts);
+  const aliases = Object.values(networks).flatMap((use) => use?.aliases ?? []);
+  const names = {
+    name: [original],
+    hostname: [hostname],
+    container_name: [container_name],
+    links: links.map((link) => link.split(':')[1]),
+    // the hostname has become an alias
+    aliases: aliases.filter((alias) => alias !== hostname),
+  };
+  for (const [field, values] of Object.entries(names))
+    for (const domain of domains.filter((one) => values.some((v) => v?.toLowerCase() === one)))
+      note(
+        `${field} ${domain}`,
+        'inside the stack, this routed domain resolves to the container instead of the proxy, so requests to its public URL may be refused; choose another name',
+      );
+}
+
+/** Returns the names that a service can resolve according to the Compose file. */
+function namesKnownTo(
+  service: ComposeService,
+  services: ComposeServices,
+): readonly (string | undefined)[] {
+  const networksOf = ({ networks = { default: null } }: ComposeService) => networks;
+  const ofPeers = Object.entries(services).flatMap(([name, peer]) =>
+    Object.entries(networksOf(peer))
+      .filter(([network]) => network in networksOf(service))
+      .flatMap(([, use]) => [
+        name,
+        peer['x-original-name'],
+        peer.container_name,
+        peer.hostname,
+        ...(use?.aliases ?? []),
+      ]),
+  );
+  return [
+    ...ofPeers,
+    ...(service.links ?? []).map((link) => link.split(':')[1]),
+    ...(service.extra_hosts ?? []).map((line) => line.split(/[=:]/)[0]),
+  ];
+}
+
+/** Notes uses of Compose's container names, PROJECT-SERVICE-NUMBER, which do not resolve. PROJECT may differ from the stack's name. */
+export function noteContainerNames(
+  service: ComposeService,
+  services: ComposeServices,
+  note: Note,
+): void {
+  const { environment, command, entrypoint, healthcheck } = service;
+  const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
+  const given = namesKnownTo(service, services);
+  for (const word of new Set(
+    texts
+      .flat()
+      .join(' ')
+      .match(/(?<![\w.-]|[^/]\/)[\w.-]+/g),
+  )) {
+    const [, name, head = '', number] =
+      /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
+    if (given.some((one) => one?.toLowerCase() === name) || name === undefined) continue;
+    for (const [key, { scale, deploy, 'x-original-name': own = key }] of Object.entries(services))
+      if (
+        ['-', '_'].some((sign) => head.endsWith(sign + own.toLowerCase())) &&
+        Number(number) <= (deploy?.replicas ?? scale ?? 1)
+      )
+        note(
+          word,
+          `if this means a container of ${own}, use the name ${own}; Compose’s container names do not resolve`,
+        );
+  }
+}
+
+export function noteReservation({ mem_reservation, deploy }: ComposeService, note: Note): void {
+  if (mem_reservation ?? deploy?.resources?.reservations?.memory)
+    note(
+      'memory reservation',
+      'only decides where tasks are placed; the container gets no soft limit',
+      'remark',
+    );
+}
+
+export function noteSecretModes({ secrets = [] }: ComposeService, note: Note): void {
+  if (secrets.some(({ mode }) => mode === undefined))
+    note(
+      'secrets',
+      'mounted with the mode 0444, so every user in the container can read them; to restrict one, set its uid and mode',
+      'remark',
+    );
+}
+
+/** Returns remarks about differences that follow from a field's absence. They apply to nearly every service, so they name none. */
+export function generalRemarks(services: ComposeServices): readonly string[] {
+  const all = Object.values(services);
+  const remarks = {
+    container_name:
+      'containers are named after their tasks, and Compose’s generated names do not resolve',
+    logging:
+      'logs are rotated, unless the engine configures logging; the swarm labels natswarm.logs.size and natswarm.logs.files set the limit',
+  };
+  return Object.entries(remarks).flatMap(([field, text]) =>
+    all.some((service) => !(field in service)) ? text : [],
+  );
+}

@@ -1,0 +1,89 @@
+/*
+ * natswarm up to 0.4 deployed some files with other modes, sent metadata files, and omitted the devices that an older Compose prints.
+ * Deploying an unchanged project corrects that and replaces the tasks. The user did not request it, so it must not take the service down.
+ */
+
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { Labels, ServiceSpec } from '../../domain/model/spec.ts';
+import { devicesOf } from '../../domain/spec/labels/access.ts';
+import type { Fields } from '../translate/kept-fields.ts';
+import type { FileUse } from '../read/printed-forms.ts';
+import { isMetadataFile } from '../read/project-files.ts';
+import type { StackApi } from '../stack-api.ts';
+import type { Submission } from '../submit/submission.ts';
+
+export interface DeployedStack {
+  readonly services: readonly ApiService[];
+  readonly tasks: readonly ApiTask[];
+}
+
+/** A service of a stack file. */
+interface StackService {
+  readonly labels?: Labels;
+  readonly configs?: readonly FileUse[];
+  readonly secrets?: readonly FileUse[];
+}
+
+/** A dummy mount that affects no placement. The placement forecast covers only tasks with a mount, and names it for those it can place. */
+const probeMount = {
+  Type: 'bind',
+  Source: '/dev/null',
+  Target: '/.probe',
+  ReadOnly: true,
+} as const;
+
+/** Throws if a service that the deploy corrects would get more pending tasks than it has. Sends no request without such a service. */
+export async function refuseUnplaceable(
+  api: Pick<StackApi, 'stack' | 'call'>,
+  stackFile: Fields,
+  { services, tasks }: DeployedStack,
+  submission: () => Promise<Submission>,
+): Promise<void> {
+  const wanted = stackFile['services'] as Readonly<Record<string, StackService>>;
+  const corrected = Object.entries(wanted).flatMap(([name, service]) => {
+    const deployed = services.find(({ Spec }) => Spec.Name === `${api.stack}_${name}`);
+    const correction = deployed && correctionOf(deployed, service);
+    return correction ? { id: deployed.ID, name: deployed.Spec.Name, correction } : [];
+  });
+  if (corrected.length === 0) return;
+  const specs = (await submission()).services
+    .map(({ spec }) => spec as ServiceSpec)
+    .filter(({ Name }) => corrected.some(({ name }) => name === Name));
+  const forecast = await api.call('volume.placement', { services: specs.map(withProbeMount) });
+  const refusals = corrected.flatMap(({ id, name, correction }) => {
+    const waiting = forecast
+      .filter(({ task }) => task.replace(/\.[^.]+$/, '') === name)
+      // a global service's task has its node even if it cannot run there
+      .filter(({ node, reason }) => node === undefined || !reason.endsWith(probeMount.Source));
+    const pending = tasks.filter(
+      ({ ServiceID, DesiredState, Status }) =>
+        ServiceID === id && DesiredState === 'running' && Status.State === 'pending',
+    );
+    return waiting.length > pending.length ? `${name} (${correction}): ${waiting[0]?.reason}` : [];
+  });
+  if (refusals.length > 0)
+    throw new Error(
+      `nothing was deployed, because the tasks of these services would be replaced by tasks that cannot be placed:\n  ${refusals.join('\n  ')}\nRemove that obstacle and deploy again; see "docker node ls" for the state of the nodes.`,
+    );
+}
+
+/** Describes the difference to the deployed service that may stem from an earlier release, if there is one. */
+function correctionOf({ Spec }: ApiService, service: StackService): string | undefined {
+  const { Labels: labels, Configs, Secrets } = Spec.TaskTemplate.ContainerSpec ?? {};
+  if (devicesOf(labels ?? {}).length === 0 && devicesOf(service.labels).length > 0)
+    return 'gets its devices';
+  const uses = [...(service.configs ?? []), ...(service.secrets ?? [])];
+  for (const { File } of [...(Configs ?? []), ...(Secrets ?? [])]) {
+    const { Name = '', Mode } = File ?? {};
+    const use = uses.find(({ source, target = source }) => target.replaceAll('$$', '$') === Name);
+    if (use === undefined && isMetadataFile(Name, () => true)) return `loses the file ${Name}`;
+    if (use?.mode !== undefined && use.mode !== Mode) return `gets another mode for ${Name}`;
+  }
+  return undefined;
+}
+
+function withProbeMount(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  const ContainerSpec = { ...container, Mounts: [...(container.Mounts ?? []), probeMount] };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+}

@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import { basename } from 'node:path';
+import { limits } from '../../domain/common/limits.ts';
+import { isWithin, keepers } from '../../domain/orchestration/volume-placement/directories.ts';
+import { counted } from '../../domain/common/words.ts';
+import { type FileIds, presentIds, trackedFiles, untrackedPaths } from '../read/git-files.ts';
+import type { DirectoryVolume } from '../translate/portable-mounts.ts';
+import { isMetadataFile } from '../read/project-files.ts';
+
+/*
+ * A volume's seed describes the project files with which it was filled. Each fingerprint is a kind, a hash of the path and a hash of
+ * the content:
+ *
+ * - `t`: a file that Git tracks.
+ * - `u`: a file that Git neither tracks nor ignores. It was copied too, so committing it later is no change.
+ * - `a`: all tracked files together, if there are too many to list.
+ */
+export type Seed = readonly string[];
+
+type Source = Pick<DirectoryVolume, 'dir' | 'separate'>;
+
+const hash = (text: string): string =>
+  createHash('sha256').update(text).digest('base64url').slice(0, 7);
+
+const fingerprint = (kind: 't' | 'u', [path, id]: readonly [string, string]): string =>
+  kind + hash(path) + hash(id);
+
+const fingerprintOfAll = (files: FileIds): string =>
+  `a${hash(JSON.stringify([...files].map(([path, id]) => `${path}\0${id}`).sort()))}`;
+
+/** Reports whether services get the file from the volume, and so could miss a change to it. */
+const isContent = ({ separate = [] }: Source, path: string): boolean =>
+  !keepers.has(basename(path)) &&
+  !isMetadataFile(path, () => false) &&
+  !separate.some((other) => isWithin(path, other));
+
+const trackedContent = async (source: Source): Promise<FileIds> =>
+  new Map([...(await trackedFiles(source.dir))].filter(([path]) => isContent(source, path)));
+
+/** Computes the seed of the directory's present files. Rejects if Git cannot list them. */
+export async function seedOf(source: Source): Promise<Seed | undefined> {
+  const tracked = await trackedContent(source);
+  if (tracked.size > limits.seedFilesMax) return [fingerprintOfAll(tracked)];
+  const untracked = (await untrackedPaths(source.dir, 'unignored')).filter((path) =>
+    isContent(source, path),
+  );
+  const room = limits.seedFilesMax - tracked.size;
+  // The first commit of a large directory would count as a change, so the seed waits for it.
+  if (tracked.size === 0 && untracked.length > room) return undefined;
+  const others = await presentIds(source.dir, untracked.slice(0, room));
+  return [
+    ...[...tracked].map((file) => fingerprint('t', file)),
+    ...[...others].map((file) => fingerprint('u', file)),
+  ];
+}
+
+/** Names the tracked files that were edited or added since the seed, and counts deleted ones. Rejects if Git cannot list them. */
+export async function changesSince(seed: Seed, source: Source): Promise<readonly string[]> {
+  const tracked = await trackedContent(source);
+  // The project may have been unpacked inside an unrelated repository.
+  if (tracked.size === 0) return [];
+  if (seed[0]?.startsWith('a')) return seed[0] === fingerprintOfAll(tracked) ? [] : ['some files'];
+  const known = new Set(seed);
+  const changed = [...tracked]
+    .filter((file) => !known.has(fingerprint('t', file)) && !known.has(fingerprint('u', file)))
+    .map(([path]) => path);
+  const without = (pathHashes: readonly string[], paths: Iterable<string>): readonly string[] => {
+    const present = new Set(Array.from(paths, hash));
+    return pathHashes.filter((one) => !present.has(one));
+  };
+  const recorded = seed.filter((one) => one.startsWith('t')).map((one) => one.slice(1, 8));
+  const gone = without(recorded, [...tracked.keys(), ...(source.separate ?? [])]);
+  // After `git rm --cached`, a file is untracked, but not deleted.
+  const deleted = gone.length > 0 ? without(gone, await untrackedPaths(source.dir, 'all')) : [];
+  return deleted.length > 0 ? [...changed, counted(deleted.length, 'deleted file')] : changed;
+}

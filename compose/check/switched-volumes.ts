@@ -1,0 +1,119 @@
+// Changing a volume's key or `name` creates a new, empty volume. This module warns about the volumes with data that a service would
+// therefore stop mounting.
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { hasHome, type LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { anonymousVolumeName } from '../../domain/spec/labels/volume.ts';
+import {
+  changedMounts,
+  changedMountText,
+} from '../../domain/volumes/discovery/directory-checks.ts';
+import { cleanPath } from '../../domain/orchestration/volume-placement/directories.ts';
+import { type Before, startsWithoutText } from './left-behind.ts';
+import { directoryVolumePrefix } from '../translate/portable-mounts.ts';
+import { pathOfMount } from '../read/project-path.ts';
+import type { ComposeService } from '../translate/service.ts';
+import { type ComposeProject, withoutUsualNames } from '../translate/stack-file.ts';
+
+type Swarm = Pick<Before, 'stack' | 'services' | 'tracked'>;
+
+interface NamedMount {
+  readonly Source: string;
+  readonly Target: string;
+}
+
+/** Returns a warning for each volume that a service has written to and stops mounting, unless its replacement is known to have data. */
+export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
+  const { stack, services, tracked } = swarm;
+  const { services: wanted = {}, volumes = {} } = withoutUsualNames(project);
+  const mountsOf = ({ volumes: mounts = [] }: ComposeService): readonly NamedMount[] =>
+    mounts.flatMap((mount) => {
+      const { type, source, target: Target = '' } = mount;
+      if (!source) return [];
+      const { external, name = external ? source : `${stack}_${source}` } = volumes[source] ?? {};
+      return { Source: type === 'bind' ? pathOfMount(mount) : name, Target };
+    });
+  const dropped = services.filter(
+    ({ Spec }) => !Object.hasOwn(wanted, Spec.Name.slice(stack.length + 1)),
+  );
+  return Object.entries(wanted).flatMap(([name, service]) => {
+    const [own, mounts] = [`${stack}_${name}`, mountsOf(service)];
+    const deployed = services.find(({ Spec }) => Spec.Name === own);
+    // A new service may be a renamed one.
+    const written = deployed
+      ? namedVolumesOf(deployed, swarm)
+      : dropped.flatMap((one) => [
+          ...namedVolumesOf(one, swarm),
+          ...keptVolumesOf(one, mounts, swarm),
+        ]);
+    const earlier = written.filter(
+      ({ Source }) => !mounts.some((mount) => mount.Source === Source),
+    );
+    const changes = changedMounts(earlier, mounts);
+    const ofChanged = changes
+      .filter(({ to }) => !hasHome(tracked, to))
+      .map((change) => {
+        const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
+        return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
+      });
+    const unmounted = (deployed ? earlier : volumesBeforeRemoval(own, mounts, swarm))
+      .filter(({ Source }) => !changes.some(({ from }) => from === Source))
+      .flatMap(({ Source }) =>
+        liveCopiesOf(tracked, Source).map(({ Hostname }) =>
+          startsWithoutText(name, Source, Hostname, own),
+        ),
+      );
+    return [...new Set([...ofChanged, ...unmounted])];
+  });
+}
+
+const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Copies'] =>
+  tracked.find(({ ID }) => ID === name)?.Copies.filter(({ State }) => State === 'live') ?? [];
+
+/** Reports whether a volume replaces a project directory. left-behind.ts warns about such volumes. */
+const standsInForDirectory = (name: string, stack: string): boolean =>
+  name.startsWith(`${stack}_${directoryVolumePrefix}`);
+
+const mountsWithSource = ({ Spec }: ApiService) =>
+  (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(({ Source }) => Source);
+
+/** Returns the mounts of named volumes that may have the service's data. That includes those that the swarm does not track, such as NFS. */
+function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonly NamedMount[] {
+  const isLost = (name: string): boolean =>
+    tracked.some(({ ID }) => ID === name) && liveCopiesOf(tracked, name).length === 0;
+  return mountsWithSource(service)
+    .filter(({ Type, ReadOnly }) => Type === 'volume' && !ReadOnly)
+    .filter(({ VolumeOptions }) => VolumeOptions?.DriverConfig?.Options?.['type'] !== 'tmpfs')
+    .map(({ Source = '', Target = '' }) => ({ Source, Target }))
+    .filter(({ Source }) => !standsInForDirectory(Source, stack) && !isLost(Source));
+}
+
+/** Returns a dropped service's anonymous volumes at the targets of `wanted`. For an updated service, the leader warns about them. */
+function keptVolumesOf(
+  service: ApiService,
+  wanted: readonly NamedMount[],
+  { tracked }: Swarm,
+): readonly NamedMount[] {
+  const firstSlot = { serviceId: service.ID, serviceName: service.Spec.Name, slot: 1 };
+  return wanted
+    .map(({ Target }) => cleanPath(Target))
+    .filter(
+      (path) => !mountsWithSource(service).some(({ Target = '' }) => cleanPath(Target) === path),
+    )
+    .map((Target) => ({ Source: anonymousVolumeName(firstSlot, Target), Target }))
+    .filter(({ Source }) => liveCopiesOf(tracked, Source).length > 0);
+}
+
+/** Returns the named volumes that a removed service has used, unless it returns only to volumes that have data. */
+function volumesBeforeRemoval(
+  service: string,
+  mounts: readonly NamedMount[],
+  { stack, tracked }: Swarm,
+): readonly Pick<NamedMount, 'Source'>[] {
+  const sources = mounts.map(({ Source }) => Source).filter((one) => !one.startsWith('/'));
+  if (sources.length > 0 && sources.every((one) => hasHome(tracked, one))) return [];
+  return tracked
+    .filter(({ Path, Orphaned }) => Path === undefined && !Orphaned)
+    .filter(({ ID }) => !sources.includes(ID) && !standsInForDirectory(ID, stack))
+    .filter(({ Copies }) => Copies.some(({ FormerUsers }) => FormerUsers?.includes(service)))
+    .map(({ ID }) => ({ Source: ID }));
+}

@@ -1,0 +1,119 @@
+// The engine ignores the options of an existing volume. This module finds the declared devices and file servers that would therefore not
+// be mounted.
+import { relative } from 'node:path';
+import type { ApiMount, ApiService } from '../../domain/model/docker-api.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { isTemplate } from '../../domain/spec/template/template.ts';
+import { serverAddressIn } from '../../domain/volumes/discovery/devices.ts';
+import { mapped } from '../translate/kept-fields.ts';
+import { escaped } from '../read/project-files.ts';
+import type { StackApi } from '../stack-api.ts';
+import { type ComposeProject, withoutUsualNames } from '../translate/stack-file.ts';
+
+type DriverConfig = NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
+
+interface Mismatch {
+  readonly declared: string;
+  /** The existing volume's value, or '' if it has none. */
+  readonly actual: string;
+}
+
+/** A volume that exists with another device or file server than its file declares, or with none. */
+export interface DeviceChange {
+  readonly key: string;
+  readonly name: string;
+  readonly device: Mismatch | undefined;
+  readonly addr: Mismatch | undefined;
+  /** Only `addr` differs, and the stack is already deployed with the declared one. That is no reason to refuse its other changes. */
+  readonly onlyWarns: boolean;
+  readonly deployed: DriverConfig;
+}
+
+/** Compares the file with the nodes' volumes, or with the deployed services if a node has not reported. */
+export async function deviceChanges(
+  api: Pick<StackApi, 'stack' | 'survey'>,
+  project: ComposeProject,
+  services: readonly ApiService[],
+): Promise<readonly DeviceChange[]> {
+  const mounts = Map.groupBy(
+    services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []),
+    ({ Source }) => Source,
+  );
+  const volumes = Object.entries(withoutUsualNames(project).volumes ?? {}).flatMap(
+    ([key, volume]) => {
+      const options = mapped(volume?.driver_opts ?? {}, (text) => text.replaceAll('$$', '$'));
+      const name = volume?.name ?? `${api.stack}_${key}`;
+      return 'device' in options || serverAddressIn(options) ? { key, name, options } : [];
+    },
+  );
+  const names = volumes.flatMap(({ name }) => (isTemplate(name) ? [] : name));
+  const surveyed = await api.survey(names, true);
+  return volumes.flatMap(({ key, name, options }) => {
+    const configs = mounts.get(name)?.map((one) => one.VolumeOptions?.DriverConfig) ?? [];
+    const deployedAddresses = configs.flatMap((config) =>
+      config?.Options ? (serverAddressIn(config.Options) ?? []) : [],
+    );
+    const {
+      Devices = configs.map((config) => config?.Options?.['device'] ?? ''),
+      // A manager of 0.7 reports no addresses, but it does report that no node has the volume.
+      Addresses = Devices.length > 0 ? deployedAddresses : [],
+    } = surveyed.find(({ ID }) => ID === name) ?? {};
+    const device = deviceMismatch(options, Devices);
+    const addr = addressMismatch(options, Addresses);
+    const onlyWarns = !device && deployedAddresses.some((one) => one === addr?.declared);
+    return device || addr ? { key, name, device, addr, onlyWarns, deployed: configs[0] } : [];
+  });
+}
+
+function deviceMismatch(options: Labels, devices: readonly string[]): Mismatch | undefined {
+  const [declared, [actual]] = [options['device'], devices];
+  if (declared === undefined || actual === undefined) return undefined;
+  const isInForce = devices.some((one) => one !== '' && relative(one, declared) === '');
+  return isInForce ? undefined : { declared, actual };
+}
+
+/** Returns the mismatch of a file server's address. One differing node counts, because a task with network storage may run anywhere. */
+function addressMismatch(options: Labels, addresses: readonly string[]): Mismatch | undefined {
+  const declared = serverAddressIn(options);
+  const actual = addresses.find((one) => one !== declared);
+  return declared && actual !== undefined ? { declared, actual } : undefined;
+}
+
+const mismatchLine = (field: string, mismatch: Mismatch | undefined): readonly string[] =>
+  mismatch
+    ? [
+        `  ${field}: ${mismatch.declared} in the file, ${mismatch.actual || 'not set'} on the volume`,
+      ]
+    : [];
+
+export const deviceChangeText = ({ key, name, device, addr }: DeviceChange): string =>
+  [
+    `volume ${name} already exists and cannot be changed, so this setting is not in force:`,
+    ...mismatchLine('driver_opts.device', device),
+    ...mismatchLine('addr in driver_opts.o', addr),
+    `To apply it, stop the services that write to the volume, copy its data to the ${addr ? 'new server' : 'device'}, set volumes.${key}.name to an unused name, and deploy.`,
+  ].join('\n  ');
+
+/**
+ * Gives these volumes their deployed driver and options. The declared ones would replace the tasks, hide the difference from the next
+ * deploy, and make a local volume look like network storage, which is neither pinned nor backed up.
+ */
+export function withDeployedDevices(
+  project: ComposeProject,
+  changes: readonly DeviceChange[],
+): ComposeProject {
+  const volumes = mapped(project.volumes ?? {}, (volume, key) => {
+    const change = changes.find((one) => one.key === key);
+    if (change === undefined || change.onlyWarns) return volume;
+    // Without any options, a node that lacks this network volume would create an empty local one.
+    if (change.device === undefined && change.deployed === undefined) return volume;
+    const { driver: _driver, driver_opts: _options, ...others } = volume ?? {};
+    const { Name, Options } = change.deployed ?? {};
+    return {
+      ...others,
+      ...(Name && { driver: Name }),
+      ...(Options && { driver_opts: mapped(Options, escaped) }),
+    };
+  });
+  return { ...project, volumes };
+}

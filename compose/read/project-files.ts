@@ -1,0 +1,118 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, type Stats, statSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { isWithin } from '../../domain/orchestration/volume-placement/directories.ts';
+import { type ComposeMount, pathOfMount, pathWithin, realPath } from './project-path.ts';
+import type { ComposeService } from '../translate/service.ts';
+
+/* Project files that a service only reads are sent as configs, so that any node can run it. */
+
+export const fileBytesMax = 256 * 1_024;
+/** Limits for all project files that are sent to a remote swarm, because a release is a single record of the state log. */
+export const sentMax = { files: 200, bytes: 1_024 * 1_024 } as const;
+
+export interface ProjectPlace {
+  readonly stack: string;
+  readonly projectDir: string;
+}
+
+/** The project's configs and secrets, to which files are added. */
+export interface Contents {
+  readonly configs: Record<string, object>;
+  readonly secrets: Record<string, object>;
+}
+
+export interface ProjectFile {
+  readonly path: string;
+  readonly target: string;
+  readonly stats: Stats;
+}
+
+export const isPublic = ({ mode }: Stats): boolean => (mode & 0o004) !== 0;
+
+/** Reports whether the deployed service has this mount as a bind mount. */
+export function isBound(
+  deployed: ApiService | undefined,
+  mount: ComposeMount,
+  projectDir: string,
+): boolean {
+  const [path, inProject] = [pathOfMount(mount), pathWithin(projectDir, mount)];
+  return (deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).some(
+    ({ Source = '', Target }) =>
+      Source === path || (Target === mount.target && Source.endsWith(`/${inProject}`)),
+  );
+}
+
+export const escaped = (text: string): string => text.replaceAll('$', () => '$$');
+
+/** Returns the mode in octal, without the write bits of group and others, which depend on the umask of the checkout. */
+const portableMode = (mode: number): string => (mode & 0o755).toString(8);
+
+const metadataName = /^(?:\.DS_Store|Thumbs\.db|desktop\.ini)$|:Zone\.Identifier$/i;
+
+/** Reports whether macOS or Windows created the file for its own use. `._NAME` counts only next to `NAME`, whose attributes it holds. */
+export function isMetadataFile(path: string, exists: (path: string) => boolean): boolean {
+  const name = basename(path);
+  const described = name.replace(/^\._/, '');
+  if (metadataName.test(described)) return true;
+  return described !== name && exists(join(dirname(path), described));
+}
+
+/** Mounts the files in the service as configs. A file that is not world-readable becomes a secret, because the API shows configs. */
+export function withFiles(
+  service: ComposeService,
+  files: readonly ProjectFile[],
+  { stack, projectDir }: ProjectPlace,
+  contents: Contents,
+): ComposeService {
+  const uses = { configs: [...(service.configs ?? [])], secrets: [...(service.secrets ?? [])] };
+  for (const { path, target, stats } of files) {
+    const inProject = pathWithin(projectDir, { type: 'bind', source: escaped(path) });
+    const hash = createHash('sha256').update(`${stack}/${inProject}`).digest('hex');
+    const name = `${`${stack}_${basename(path)}`.replaceAll(/[^\w-]/g, '-').slice(0, 54)}-${hash.slice(0, 8)}`;
+    const kind = isPublic(stats) ? 'configs' : 'secrets';
+    // the swarm refuses empty content, but not a template that yields nothing
+    const content =
+      stats.size > 0 ? { file: escaped(path) } : { content: '{{""}}', template_driver: 'golang' };
+    contents[kind][name] = { name, ...content };
+    const owner = kind === 'secrets' && { uid: `${stats.uid}`, gid: `${stats.gid}` };
+    uses[kind].push({ source: name, target, mode: portableMode(stats.mode), ...owner });
+  }
+  const filled = Object.entries(uses).filter(([, all]) => all.length > 0);
+  return { ...service, ...Object.fromEntries(filled) };
+}
+
+/**
+ * Returns the files below a mount's source, without metadata files, or a string with the reason why they cannot be sent.
+ * @param skipped The directories that are mounted in another way.
+ */
+export function filesOf(
+  mount: ComposeMount,
+  projectDir: string,
+  skipped: readonly string[],
+): readonly ProjectFile[] | string {
+  const root = pathOfMount(mount);
+  const files: ProjectFile[] = [];
+  const open = [root];
+  for (const path of open) {
+    if (open.length > sentMax.files * 2) return `it has more than ${sentMax.files} files`;
+    const stats = statSync(path, { throwIfNoEntry: false });
+    const shown = path === root ? 'it' : relative(root, path);
+    if (stats === undefined) return `${shown} does not exist`;
+    if (path !== root && !isWithin(realPath(path), realPath(projectDir)))
+      return `${shown} leads out of the project`;
+    if (stats.isDirectory())
+      open.push(
+        ...readdirSync(path)
+          .map((name) => join(path, name))
+          .filter((one) => !skipped.includes(one) && !isMetadataFile(one, existsSync)),
+      );
+    else if (!stats.isFile()) return `${shown} is a socket or a device`;
+    else if (stats.size > fileBytesMax)
+      return `${shown} is larger than ${fileBytesMax / 1_024} KiB`;
+    else
+      files.push({ path, stats, target: join(mount.target ?? '', escaped(relative(root, path))) });
+  }
+  return files;
+}

@@ -1,0 +1,95 @@
+import { userMessage } from '../../client/user-message.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
+import { renewContents } from './contents.ts';
+import { converged } from './convergence.ts';
+import type { Fields } from '../translate/kept-fields.ts';
+import { partsOf, prunedServices, routeTakers } from './parts.ts';
+import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
+import type { StackApi } from '../stack-api.ts';
+
+/** The time limit for rolling back a failed deploy, ms. */
+const waitMs = 600_000;
+
+export interface ApplyOptions {
+  readonly prune?: boolean;
+  readonly detach?: boolean;
+  readonly timeout: number;
+  readonly rollbackOnFailure?: boolean;
+}
+
+interface Applying extends ApplyOptions {
+  readonly send: (part: Fields) => Promise<void>;
+  /** Checks the running stack from outside. Resolves with lines for the user; a rejection fails the deploy. */
+  readonly verify: () => Promise<readonly string[]>;
+  /** Removes the files with the contents of secrets. */
+  readonly removeFiles: () => void;
+  /** Sets the message to print on Ctrl+C. `hold` also defers the interruption until the next step. */
+  readonly interruption: Readonly<Record<'hold' | 'enter', (message: string) => void>>;
+  readonly say: (line: string) => void;
+  readonly warn: (line: string) => void;
+}
+
+/** Deploys a stack from the client, if it is too large for a release. Waits until it runs. Resolves with the result of `verify`. */
+export async function applyStack(
+  api: StackApi,
+  content: Fields,
+  options: Applying,
+): Promise<readonly string[]> {
+  const { send, removeFiles, interruption, detach, rollbackOnFailure, say, warn } = options;
+  const { stack } = api;
+  const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
+  const pruned = options.prune === true ? await prunedServices(api, content) : [];
+  const parts = partsOf(content, await routeTakers(api, content));
+  let lines: readonly string[];
+  try {
+    interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
+    const secrets = await renewContents(api, content, before !== undefined, warn);
+    const prune = (service: ApiService): Promise<void> =>
+      before === undefined ? remove(api, service, options) : suspend(api, service);
+    // Services with routes are pruned last, so that a route always has a service. Those with ports go first, to free the ports.
+    const isLast = ({ Spec }: ApiService): boolean =>
+      httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
+    for (const service of pruned.filter((one) => !isLast(one))) await prune(service);
+    for (const part of parts) await send({ ...part, secrets });
+    for (const service of pruned.filter(isLast)) await prune(service);
+    // secrets must not stay on the disk while the command waits
+    removeFiles();
+    interruption.enter(
+      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${shellWord(stack)}" to check progress.`,
+    );
+    if (detach === true) return [];
+    await converged(api, options.timeout, say, { ignored: pruned });
+    lines = await options.verify();
+  } catch (error) {
+    if (before === undefined) throw error;
+    warn(`natswarm: ${userMessage(error)}`);
+    interruption.enter(`Interrupted; stack ${stack} may be partially rolled back.`);
+    throw new Error(await undo(api, before, options), { cause: error });
+  }
+  if (before !== undefined) for (const service of pruned) await remove(api, service, options);
+  return lines;
+}
+
+async function remove(
+  api: StackApi,
+  { ID, Spec }: ApiService,
+  { say, warn }: Applying,
+): Promise<void> {
+  say(`Removing service ${Spec.Name}`);
+  const reply = await api.ask<{ readonly Warnings?: readonly string[] }>(
+    'DELETE',
+    `/services/${ID}`,
+  );
+  for (const line of reply.Warnings ?? []) warn(`Warning: ${line}`);
+}
+
+/** Rolls the stack back, waits until the failed deploy's tasks have stopped, and resolves with a description of the outcome. */
+async function undo(api: StackApi, before: StackBefore, { say }: Applying): Promise<string> {
+  const failures = await rollBack(api, before, say);
+  await converged(api, waitMs, say, { isRollback: true });
+  return failures.length === 0
+    ? `${api.stack} was rolled back`
+    : [`${api.stack} was only partly rolled back:`, ...failures].join('\n  ');
+}

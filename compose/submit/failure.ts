@@ -1,0 +1,148 @@
+import { excerptLines, excerptOf } from '../../domain/monitoring/logs/excerpt.ts';
+import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../../domain/model/spec.ts';
+import { printableText, withoutEscapes } from '../../domain/common/printable.ts';
+import { shellWord } from '../../domain/common/shell.ts';
+import { ownerNameOf } from '../../domain/spec/labels/compose.ts';
+import { volumeSourcesIn } from '../../domain/spec/labels/engine.ts';
+import { startsAfter } from '../../domain/spec/labels/read.ts';
+import { jobBefore } from '../../domain/spec/labels/gate.ts';
+import { isMemberSpec, quorumOf } from '../../domain/spec/labels/quorum.ts';
+import type { ServiceProgress } from '../../domain/releases/progress.ts';
+import { failedCheckOf } from './health-output.ts';
+import type { StackApi } from '../stack-api.ts';
+
+export type Named = readonly [name: string, ServiceProgress];
+
+/** Prefixes a text with a service's name, unless it starts with it. Texts about routes do, because a site has several services. */
+export const namedLine = (name: string, text: string): string =>
+  text.startsWith(`${name} `) ? text : `${name}: ${text}`;
+
+const shown = { services: 3, tasks: 3, lineLength: 500 } as const;
+
+type Service = ApiService & { readonly Spec: ServiceSpec };
+
+/** Returns the tasks that the deploy created, newest first. If some have exited, it omits the rest, which are healthy or a rollback's. */
+function ownTasks(
+  { ID, UpdateStatus, JobStatus }: Service,
+  all: readonly ApiTask[],
+): readonly ApiTask[] {
+  const since = Date.parse(UpdateStatus?.StartedAt ?? JobStatus?.LastExecution ?? '') || 0;
+  const own = all
+    .filter(({ ServiceID, CreatedAt }) => ServiceID === ID && Date.parse(CreatedAt) >= since)
+    .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
+  const ended = own.filter(({ Status }) =>
+    ['failed', 'rejected', 'complete'].includes(Status.State),
+  );
+  return ended.length > 0 ? ended : own;
+}
+
+const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string | undefined)[] => [
+  ...startsAfter(Labels),
+  jobBefore(Labels),
+  ownerNameOf(TaskTemplate),
+  ...volumeSourcesIn(TaskTemplate.ContainerSpec?.Labels).map(({ name }) => name),
+];
+
+const healthAdvice = (name: string): string =>
+  `Tasks of ${name} are replaced when they fail their health check. If it needs more time to start, set a longer healthcheck.start_period.`;
+
+const orderAdvice = (waiting: string): string =>
+  `${waiting} starts only when its dependencies are healthy. If one of them needs it to become healthy, remove that one from depends_on.`;
+
+const cleaned = (line: string): string =>
+  printableText(withoutEscapes(line).trimEnd().slice(0, shown.lineLength));
+
+const indented = (line: string): string => `  ${line}`;
+
+/** Quotes the failed health check of the newest task that was unhealthy, or has not become healthy yet. */
+async function healthLines(
+  { host }: Pick<StackApi, 'host'>,
+  name: string,
+  tasks: readonly ApiTask[],
+): Promise<readonly string[]> {
+  const checks = await Promise.all(
+    tasks
+      .filter(({ Status }) => Status.Reason === 'unhealthy' || Status.State === 'starting')
+      .slice(0, shown.tasks)
+      .map((task) => failedCheckOf(host, name, task)),
+  );
+  const check = checks.find((one) => one !== undefined);
+  if (check === undefined) return [];
+  // the engine reports -1 for a check that timed out or could not start
+  const code = check.ExitCode < 0 ? '' : ` with exit code ${check.ExitCode}`;
+  const title = `The health check of ${name} failed${code}`;
+  const lines = check.Output.split(/[\r\n]+/)
+    .map(cleaned)
+    .filter(Boolean);
+  if (lines.length === 0) return [`${title}, and printed nothing.`];
+  return [`${title}:`, ...excerptOf(lines).map(indented)];
+}
+
+/** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
+export async function failureReport(
+  api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
+  outcome: string,
+  services: readonly Named[],
+): Promise<string> {
+  // the report is needed most when the swarm does not respond
+  const [known, tasks] = await Promise.all([
+    api.list<Service>('services').catch(() => []),
+    api.list<ApiTask>('tasks').catch(() => []),
+  ]);
+  // an entry may also be a node, a site or the swarm itself
+  const serviceOf = (name: string) => known.find(({ Spec }) => Spec.Name === name);
+  const isListed = (name: string | undefined): boolean =>
+    services.some(([one]) => one === name || one === `${api.stack}_${name}`);
+  const hasTriedFirst = (peer: Service, { Spec }: Service): boolean =>
+    isListed(peer.Spec.Name) &&
+    quorumOf(peer.Spec) === quorumOf(Spec) &&
+    ownTasks(peer, tasks).length > 0;
+  const isBlocked = ([name]: Named): boolean => {
+    const service = serviceOf(name);
+    if (service && isMemberSpec(service.Spec) && ownTasks(service, tasks).length === 0)
+      return known.some((peer) => hasTriedFirst(peer, service));
+    if (service === undefined || !namesNeededBy(service.Spec).some(isListed)) return false;
+    return ownTasks(service, tasks).every(
+      ({ NodeID, Status }) => !NodeID || Status.State === 'pending',
+    );
+  };
+  const causes = services.every(isBlocked) ? services : services.filter((one) => !isBlocked(one));
+  const names = causes.map(([name]) => name);
+  const details = names.slice(0, shown.services).map(async (name) => {
+    const service = serviceOf(name);
+    if (service === undefined) return [];
+    const own = ownTasks(service, tasks);
+    const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
+    const [lines, health] = await Promise.all([
+      api.logs(ids.slice(0, shown.tasks), excerptLines.read),
+      healthLines(api, name, own),
+    ]);
+    const excerpt = excerptOf(lines.map(cleaned)).map(indented);
+    return [
+      ...(excerpt.length === 0 ? [] : [`Last log lines of ${name}:`, ...excerpt]),
+      ...health,
+      ...(own.some(({ Status }) => Status.Reason === 'unhealthy') ? [healthAdvice(name)] : []),
+    ];
+  });
+  const isStarting = (name: string): boolean =>
+    tasks.some(
+      ({ ServiceID, Status }) => ServiceID === serviceOf(name)?.ID && Status.State === 'starting',
+    );
+  const [waiting] =
+    services.find(
+      (one) =>
+        isBlocked(one) &&
+        startsAfter(serviceOf(one[0])?.Spec.Labels ?? {}).some((other) =>
+          isStarting(`${api.stack}_${other}`),
+        ),
+    ) ?? [];
+  const [first = 'SERVICE'] = names;
+  return [
+    `${names.join(', ')} ${outcome}:`,
+    ...services.map(([name, { text }]) => `  ${namedLine(name, text)}`),
+    ...(await Promise.all(details)).flat(),
+    ...(waiting ? [orderAdvice(waiting)] : []),
+    `Run "docker service logs ${shellWord(first)}" or "docker service ps --no-trunc ${shellWord(first)}" for details.`,
+  ].join('\n');
+}

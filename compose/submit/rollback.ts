@@ -1,0 +1,108 @@
+import { anyError, retry } from '../../client/wait.ts';
+import { errorText } from '../../domain/common/errors.ts';
+import type { ApiService, ApiObject } from '../../domain/model/docker-api.ts';
+import { sameData } from '../../domain/common/same-data.ts';
+import { suspended } from '../../domain/releases/suspended.ts';
+import type { StackApi } from '../stack-api.ts';
+import { rotations } from './contents.ts';
+
+const contents = ['secrets', 'configs', 'networks'] as const;
+const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
+const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
+
+/** A snapshot of the stack before the deploy. */
+export interface StackBefore {
+  readonly services: readonly ApiService[];
+  /** IDs of its secrets, configs and networks, by `noun/name`. */
+  readonly others: ReadonlyMap<string, string>;
+}
+
+export async function stackBefore(api: StackApi): Promise<StackBefore> {
+  const services = await api.list<ApiService>('services');
+  const lists = await Promise.all(
+    contents.map(async (noun) =>
+      (await api.list<ApiObject>(noun)).map(
+        (one) => [`${noun}/${nameOf(one)}`, idOf(one)] as const,
+      ),
+    ),
+  );
+  return { services, others: new Map(lists.flat()) };
+}
+
+const update = (
+  api: StackApi,
+  { ID, Version }: ApiService,
+  spec: object,
+  query = '',
+): Promise<void> =>
+  api.ask('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
+
+/**
+ * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
+ * or pinned images. Jobs are left alone, because an update would run them.
+ */
+export async function suspend(api: StackApi, service: ApiService): Promise<void> {
+  const { Spec: spec } = service;
+  if (spec.Mode.ReplicatedJob ?? spec.Mode.GlobalJob) return;
+  await update(api, service, suspended(spec));
+}
+
+/** Reports whether two specs are equal. An autoscaled service's replica count is ignored, because it changes without an update. */
+const isSameSpec = (spec: ApiService['Spec'], other: ApiService['Spec'] | undefined): boolean => {
+  const autoscales = Object.keys(spec.Labels ?? {}).some((name) =>
+    name.startsWith('natswarm.scale.'),
+  );
+  return sameData(spec, autoscales ? { ...other, Mode: spec.Mode } : other);
+};
+
+/** Restores the stack's services, secrets and configs, and removes what is new. Resolves with the steps that failed. */
+export async function rollBack(
+  api: StackApi,
+  before: StackBefore,
+  say: (line: string) => void,
+): Promise<readonly string[]> {
+  const failures: string[] = [];
+  const step = (name: string, result: string, work: Promise<unknown>): Promise<unknown> =>
+    work.then(
+      () => say(`${name}: ${result}`),
+      (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
+    );
+  const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
+  // services that hold ports come first: the others may need those back
+  const rank = ({ ID, Spec }: ApiService): number =>
+    !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
+  for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
+    (a, b) => rank(a) - rank(b),
+  )) {
+    const spec = old.get(ID);
+    if (spec === undefined) await step(Spec.Name, 'removed', api.ask('DELETE', `/services/${ID}`));
+    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
+  }
+  for (const noun of contents)
+    for (const object of await api.list<ApiObject>(noun)) {
+      const Name = nameOf(object);
+      const id = before.others.get(`${noun}/${Name}`);
+      const request = { spec: { Name }, noRoll: true, restore: id, deploy: true };
+      if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
+      else if (id === idOf(object)) continue;
+      else if (noun === 'networks') failures.push(`${Name}: the network was recreated`);
+      else await step(Name, 'restored', api.call(rotations[noun], request));
+    }
+  return failures;
+}
+
+/** Restores a service's spec, if possible by a swarm rollback, which restores credentials and image pins, and skips gates and windows. */
+async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
+  const present = await api.get<ApiService>(`/services/${id}`);
+  if (!isSameSpec(spec, present.Spec))
+    await update(
+      api,
+      present,
+      spec,
+      isSameSpec(spec, present.PreviousSpec) ? '&rollback=previous' : '',
+    );
+}
+
+/** Deletes an object, retrying for 30 s, because a network stays in use until the last task of the removed services has exited. */
+const remove = (api: StackApi, path: string): Promise<void> =>
+  retry(() => api.ask('DELETE', path), { limitMs: 30_000, mayPass: anyError });

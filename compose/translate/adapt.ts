@@ -1,0 +1,165 @@
+import { isAbsolute } from 'node:path';
+import type { ApiInfo } from '../../api/view/info.ts';
+import { limits } from '../../domain/common/limits.ts';
+import type {
+  ApiNetwork,
+  ApiNode,
+  ApiObject,
+  ApiService,
+  ApiTask,
+} from '../../domain/model/docker-api.ts';
+import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import { volumePolicyIn } from '../../domain/spec/labels/volume.ts';
+import { counted } from '../../domain/common/words.ts';
+import { withDefaultAddresses } from './bridge-options.ts';
+import { clientMounts } from '../check/client-mounts.ts';
+import type { ReadProject } from '../read/compose.ts';
+import { requireStorable, withExecutableConfigs } from './content-files.ts';
+import { refuseDependencyCycle } from '../check/dependency-cycle.ts';
+import { untrackedWarnings, withDirectoriesListed } from './directories.ts';
+import { type HoldsNothing, refuseEmptyDirectories } from '../check/empty-directories.ts';
+import { withEngineAddresses } from './engine-addresses.ts';
+import { refuseAbsentVolumes, withDeployedExternals } from '../check/external-volumes.ts';
+import { refuseTemplateDependencies } from '../check/job-templates.ts';
+import { mapped } from './kept-fields.ts';
+import { withFieldsLabelled } from './labelled-fields.ts';
+import { type Before, leftBehindWarnings } from '../check/left-behind.ts';
+import { knownDirectories, resolvedPath, withKnownSources } from '../read/linked-sources.ts';
+import { type DeclaredNetworks, type NetworkDrift, networkDrifts } from '../check/network-drift.ts';
+import {
+  withEntrypointCleared,
+  withOwnName,
+  withStartPeriod,
+  withTmpfsOptions,
+} from './new-defaults.ts';
+import { type Portable, withPortableMounts } from './portable-mounts.ts';
+import type { DeployedStack } from '../check/replacements.ts';
+import type { StackApi } from '../stack-api.ts';
+import { type ComposeProject, stackNetworks } from './stack-file.ts';
+import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
+import { withSwarmNames } from './swarm-names.ts';
+import { switchedVolumeWarnings } from '../check/switched-volumes.ts';
+import { refuseRisks, risksIn } from '../check/unsafe.ts';
+import { deviceChanges, deviceChangeText, withDeployedDevices } from '../check/volume-drift.ts';
+import { withVolumesFrom } from './volumes-from.ts';
+
+export interface Adapting {
+  readonly nodes: readonly ApiNode[];
+  readonly isLocal: boolean;
+  /** Directories that only the client has. */
+  readonly clientDirs: readonly string[];
+  readonly tracked: readonly LocalVolume[];
+  readonly allowUnsafe: boolean;
+  readonly holdsNothing: HoldsNothing;
+  readonly warn: (line: string) => void;
+}
+
+interface Adapted extends Pick<Portable, 'project' | 'volumes'> {
+  readonly deployed: DeployedStack;
+  readonly drifts: readonly NetworkDrift[];
+}
+
+/** Adapts a project to this swarm. Throws if it cannot be deployed safely. */
+export async function adaptProject(
+  api: StackApi,
+  { project: read, projectDir }: ReadProject,
+  options: Adapting,
+): Promise<Adapted> {
+  const { nodes, isLocal, tracked, allowUnsafe, holdsNothing, warn } = options;
+  const { stack } = api;
+  refuseTemplateDependencies(read.services ?? {});
+  refuseDependencyCycle(read.services ?? {});
+  const given = withSwarmNames(read, stack);
+  requireStorable(given);
+  for (const name of Object.keys(given.services ?? {})) requireShortName(stack, name);
+  const [info, swarm, services, tasks, networks] = await Promise.all([
+    api.get<ApiInfo>('/info'),
+    api.get<ApiObject & { readonly TrafficEncrypted?: boolean }>('/swarm'),
+    api.list<ApiService>('services'),
+    api.list<ApiTask>('tasks'),
+    api.list<ApiNetwork>('networks'),
+  ]);
+  const devices = await deviceChanges(api, given, services);
+  const drifts = networkDrifts(stack, stackNetworks(given) as DeclaredNetworks, {
+    networks,
+    isTrafficEncrypted: swarm.TrafficEncrypted === true,
+  });
+  const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
+  const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
+  const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
+  const bound = await withEngineAddresses(api, given, services);
+  const plain = withVolumesFrom(withDefaultAddresses(withDeployedDevices(bound, devices)), target);
+  const portable = withPortableMounts(withDeployedExternals(plain, target), {
+    ...target,
+    isRemote: options.clientDirs.length > 0,
+    keepsNewBinds: allowUnsafe,
+    volumes: new Set(tracked.map(({ ID }) => ID)),
+  });
+  const placed = withFieldsLabelled(withDataPlaced(portable.project, target), target);
+  const known = knownDirectories(tracked, stack, here?.ID);
+  const completed = mapped(placed.services ?? {}, (service, name) => {
+    const deployed = deployedAs(target, name);
+    const named = withOwnName(service, deployed);
+    const started = withEntrypointCleared(withStartPeriod(named, deployed), deployed);
+    const mounted = withTmpfsOptions(started, deployed);
+    return withExecutableConfigs(withKnownSources(mounted, deployed, known), deployed, given);
+  });
+  const project = { ...placed, services: withDirectoriesListed(completed, projectDir) };
+  if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
+  const resolve = (path: string): string =>
+    here && isAbsolute(path) ? resolvedPath(path, known) : path;
+  const before = { ...target, tracked, resolve, holdsNothing };
+  if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, before);
+  await refuseAbsentVolumes(api, project, before);
+  const { refused = [], warned = [] } = Object.groupBy(devices, ({ onlyWarns }) =>
+    onlyWarns ? 'warned' : 'refused',
+  );
+  const risks = [...risksIn(project), ...refused.map(deviceChangeText)];
+  const unprotected = drifts.flatMap(({ text, lacksProtection }) => (lacksProtection ? text : []));
+  // This check comes last: its error suggests --allow-unsafe, which must not override a refusal that the user has not seen.
+  if (!allowUnsafe) refuseRisks([...risks, ...unprotected]);
+  for (const line of [...risks, ...warned.map(deviceChangeText)]) warn(`Warning: ${line}`);
+  for (const line of warningsOf(project, before)) warn(line);
+  return { project, volumes: portable.volumes, deployed: { services, tasks }, drifts };
+}
+
+function warningsOf(project: ComposeProject, before: Before): readonly string[] {
+  const services = Object.entries(project.services ?? {});
+  return [
+    ...services.flatMap(([name, service]) =>
+      isEverywhere(service) ? [] : untrackedWarnings(name, service),
+    ),
+    ...leftBehindWarnings(project, before),
+    ...switchedVolumeWarnings(project, before),
+  ];
+}
+
+function refuseMounts(missing: readonly string[]): void {
+  if (missing.length > 0)
+    throw new Error(
+      `remote nodes cannot bind-mount paths from this machine:\n  ${missing.join('\n  ')}\nIf the same paths exist on the nodes, deploy with --allow-unsafe.`,
+    );
+}
+
+function requireShortName(stack: string, service: string): void {
+  const over = `${stack}_${service}`.length - limits.nameLengthMax;
+  if (over > 0)
+    throw new Error(
+      `the name ${stack}_${service} is ${counted(over, 'character')} over the limit of ${limits.nameLengthMax}: choose a shorter stack name ("natswarm deploy NAME"), or rename the service`,
+    );
+}
+
+/** Returns warnings about a deployed stack's exited services, its volumes, and database members that share a node. */
+export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>> {
+  const [{ Services }, volumes] = await Promise.all([
+    api.call('service.health', { stack: api.stack }),
+    api.call('volume.list', {}),
+  ]);
+  const own = new Set(Services.map(({ Name }) => Name));
+  return new Set([
+    ...Services.flatMap(({ Warnings }) => Warnings),
+    ...volumes.flatMap(({ Copies, Warnings }) =>
+      Copies.some(({ Users }) => Users.some((name) => own.has(name))) ? Warnings : [],
+    ),
+  ]);
+}

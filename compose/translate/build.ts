@@ -1,0 +1,163 @@
+/*
+ * Builds a project's images. Another deploy may move an image's tag at any time, so each build also gets a temporary tag that only this
+ * command knows.
+ */
+import { randomBytes } from 'node:crypto';
+import type { Client } from '../../client/client.ts';
+import type { DaemonHost } from '../../client/host.ts';
+import { withSpareConnections } from '../../client/spare-connections.ts';
+import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
+import { shortImageName } from '../../domain/spec/image.ts';
+import { outcomeOf, startProcess } from '../../lib/process.ts';
+import { buildRounds, type BuildTarget, buildTargets } from './build-order.ts';
+import type { Program, ReadProject } from '../read/compose.ts';
+import { type Build, builtServices, contentName, tagBuild } from './images.ts';
+import type { StackApi } from '../stack-api.ts';
+import { dockerAt } from '../submit/stack-deploy.ts';
+import { swarmName } from './swarm-names.ts';
+
+const temporaryRepo = 'natswarm-build';
+/** A temporary tag of this age was left by a command that was killed, ms. */
+const abandonedMs = 86_400_000;
+
+export interface BuildInput extends Pick<ReadProject, 'project' | 'projectDir'> {
+  readonly compose: Program;
+  readonly envFile: readonly string[];
+}
+
+interface ApiImage {
+  readonly Id: string;
+  readonly Config?: { readonly Labels?: Readonly<Record<string, string>> | null };
+}
+
+/** Builds in the engine behind the daemon, and tags each image after its content. Rejects if a build fails; Compose has shown why. */
+export async function buildImages(api: StackApi, input: BuildInput): Promise<readonly Build[]> {
+  const builds: Build[] = [];
+  for (const round of buildRounds(buildTargets(input.project))) {
+    const built = await buildTogether(api, input, round);
+    const bases = new Set(round.flatMap((target) => target.bases));
+    await Promise.all(Array.from(bases, (base) => requireOwnBase(api, base, builds)));
+    builds.push(...built);
+  }
+  return builds;
+}
+
+/** Throws if a base image's tag has moved away from this deploy's build. Dockerfiles use that tag, and another deploy may move it. */
+async function requireOwnBase(
+  client: Client,
+  base: string,
+  builds: readonly Build[],
+): Promise<void> {
+  const own = builds.filter(({ image }) => shortImageName(image) === base);
+  const { Id } = await client.get<ApiImage>(`/images/${base}/json`);
+  if (own.length > 0 && own.every(({ id }) => id !== Id))
+    throw new Error(
+      `another build has replaced the base image ${base} meanwhile; nothing was deployed. Deploy again`,
+    );
+}
+
+/** Returns which of the services that share a build has built the deployed image, because Compose labels an image with that name. */
+async function builderOf(api: StackApi, { services }: BuildTarget): Promise<string> {
+  const [first = ''] = services;
+  if (services.length === 1) return first;
+  const names = services.map((name) => `${api.stack}_${swarmName(name)}`);
+  const deployed = (await api.list<ApiService>('services')).find(({ Spec }) =>
+    names.includes(Spec.Name),
+  );
+  const name = deployed?.Spec.TaskTemplate.ContainerSpec?.Image;
+  const image = name ? await imageNamed(api, name) : undefined;
+  return (
+    services.find((one) => one === image?.Config?.Labels?.['com.docker.compose.service']) ?? first
+  );
+}
+
+const imageNamed = (client: Client, name: string): Promise<ApiImage | undefined> =>
+  client.get<ApiImage>(`/images/${name}/json`).catch(() => undefined);
+
+async function buildTogether(
+  api: StackApi,
+  input: BuildInput,
+  targets: readonly BuildTarget[],
+): Promise<readonly Build[]> {
+  const prefix = `${temporaryRepo}:${Date.now()}-${randomBytes(6).toString('hex')}-`;
+  const builders = await Promise.all(targets.map((target) => builderOf(api, target)));
+  const begunAt = performance.now();
+  const isBuilt = await withSpareConnections(api.host, (host) =>
+    runBuild(host, input, builders, prefix),
+  );
+  const ids = await temporaryTags(api);
+  try {
+    if (!isBuilt) throw new Error('image build failed; nothing was deployed');
+    return await Promise.all(
+      targets.map(async ({ services, image }, i): Promise<Build> => {
+        const id = ids.get(prefix + i);
+        if (id === undefined)
+          throw new Error(`the manager lacks this build of ${image}; nothing was deployed`);
+        await tagBuild(api, id, contentName(image, id), performance.now() - begunAt);
+        return { services, image, id };
+      }),
+    );
+  } finally {
+    const spent = [...ids.keys()].filter((tag) => tag.startsWith(prefix) || isAbandoned(tag));
+    // a later deploy removes a tag that remains
+    await Promise.allSettled(spent.map((tag) => api.ask('DELETE', `/images/${tag}?noprune=1`)));
+  }
+}
+
+const isAbandoned = (tag: string): boolean =>
+  Date.now() - Number(/:(\d{13})-[\da-f]{12}-\d+$/.exec(tag)?.[1]) > abandonedMs;
+
+/** Resolves with the image IDs of all deploys' temporary tags. */
+async function temporaryTags(client: Client): Promise<ReadonlyMap<string, string>> {
+  const images = await client.get<
+    readonly { readonly Id: string; readonly RepoTags: readonly string[] | null }[]
+  >(filtered('/images/json', { reference: [temporaryRepo] }));
+  const tags = images.flatMap(
+    ({ Id, RepoTags }) => RepoTags?.map((tag) => [tag, Id] as const) ?? [],
+  );
+  return new Map(tags.filter(([tag]) => tag.startsWith(`${temporaryRepo}:`)));
+}
+
+/** Builds these services, and resolves with whether all have succeeded. The temporary tag of each is the prefix and its index. */
+async function runBuild(
+  host: DaemonHost,
+  { compose, project, projectDir, envFile }: BuildInput,
+  builders: readonly string[],
+  prefix: string,
+): Promise<boolean> {
+  const args = envFile.flatMap((one) => ['--env-file', one]);
+  args.push('--project-directory', projectDir, '--file', '-', 'build', ...builders);
+  const child = startProcess([...compose, ...args], {
+    // With attestations, a rebuild from the same files would get a different image ID.
+    env: { ...process.env, ...dockerAt(host), BUILDX_NO_DEFAULT_ATTESTATIONS: '1' },
+    stdio: ['pipe', 'inherit', 'inherit'],
+    endsAtExit: true,
+    killSignal: 'SIGTERM',
+  });
+  const { name, secrets } = project;
+  const services = Object.fromEntries(
+    builtServices(project).map(([service, { build, image, platform }], i) => {
+      const index = builders.indexOf(service);
+      // Compose also builds other services if they are additional contexts. Those builds must not move the services' tags.
+      const [first, ...tags] =
+        index < 0
+          ? [prefix + (builders.length + i)]
+          : [image, ...(build?.tags ?? []), prefix + index];
+      return [service, { build: { ...build, tags }, image: first, platform }];
+    }),
+  );
+  const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
+  return code === 0;
+}
+
+/** Returns the images that currently have the project's build tags. A dry run uses them instead of building. */
+export async function latestBuilds(
+  client: Client,
+  { project }: BuildInput,
+): Promise<readonly Build[]> {
+  const found = buildTargets(project).map(async ({ services, image }) => {
+    const id = (await imageNamed(client, image))?.Id;
+    return id === undefined ? [] : [{ services, image, id }];
+  });
+  return (await Promise.all(found)).flat();
+}

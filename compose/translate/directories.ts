@@ -1,0 +1,113 @@
+import { resolve } from 'node:path';
+import { limits } from '../../domain/common/limits.ts';
+import { directoriesLabel } from '../../domain/spec/labels/volume.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  entryText,
+  isSystemPath,
+  isTrackable,
+  isWithin,
+  type ListedDirectory,
+} from '../../domain/orchestration/volume-placement/directories.ts';
+import { HttpError } from '../../lib/http-error.ts';
+import { mapped } from './kept-fields.ts';
+import { type ComposeMount, pathOfMount, realPath } from '../read/project-path.ts';
+import type { ComposeService, ComposeServices } from './service.ts';
+
+/* Lists the project directories of pinned services in their label, so that the swarm tracks them and backs them up. */
+
+const isListable = (path: string): boolean =>
+  isTrackable(path) && !path.includes(',') && !isSystemPath(realPath(path));
+const sourceOf = ({ source = '' }: ComposeMount): string => cleanPath(source);
+const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount[] =>
+  volumes.filter((mount) => mount['x-project-path'] !== undefined);
+
+/** Returns the entries that the user put in the label. A project-relative entry is resolved to its path on the pinned node. */
+function ownEntries(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
+  return directoriesIn(service.deploy?.labels).map(({ path: given, method }) => {
+    const path = resolve(projectDir, given);
+    const [innermost] = pinnedMountsOf(service)
+      .map((mount) => ({ mount, dir: resolve(projectDir, mount['x-project-path'] ?? '') }))
+      .filter(({ dir }) => isWithin(path, dir))
+      .sort((a, b) => b.dir.length - a.dir.length);
+    if (innermost === undefined) return { path, method };
+    return { path: sourceOf(innermost.mount) + path.slice(innermost.dir.length), method };
+  });
+}
+
+/** Adds the project directories that each pinned service mounts to its directories label. */
+export function withDirectoriesListed(
+  services: ComposeServices,
+  projectDir: string,
+): ComposeServices {
+  const own = mapped(services, (service) => ownEntries(service, projectDir));
+  const excluded = Object.values(own)
+    .flat()
+    .flatMap(({ path, method }) => (method === 'none' ? path : []));
+  const all = Object.values(services)
+    .flatMap(pinnedMountsOf)
+    .map(sourceOf)
+    .filter((path) => isListable(path) && !excluded.includes(path));
+  // a directory inside another one is a part of that one's backup
+  const outermost = (path: string): readonly string[] =>
+    all
+      .filter((dir) => isWithin(path, dir))
+      .sort((a, b) => a.length - b.length)
+      .slice(0, 1);
+  return mapped(services, (service, name) => {
+    const given = own[name] ?? [];
+    const added = pinnedMountsOf(service)
+      .map(sourceOf)
+      .filter((source) => !given.some(({ path }) => isWithin(source, path)))
+      .flatMap((source) => (excluded.includes(source) ? `${source}=none` : outermost(source)));
+    const entries = [...given.map(entryText), ...new Set(added)];
+    if (entries.length === 0) return service;
+    const labels = {
+      ...service.deploy?.labels,
+      [directoriesLabel]: entries.slice(0, Math.max(given.length, limits.directoriesMax)).join(),
+    };
+    return { ...service, deploy: { ...service.deploy, labels } };
+  });
+}
+
+/** Rewrites node paths in a request's error as project-relative paths, because the label that it suggests should not name a checkout. */
+export const withProjectPaths = <T>(request: Promise<T>, services: ComposeServices): Promise<T> =>
+  request.catch((error: unknown) => {
+    if (!(error instanceof HttpError)) throw error;
+    for (const mount of Object.values(services).flatMap(pinnedMountsOf))
+      error.message = error.message.replaceAll(
+        `"${pathOfMount(mount)}=none"`,
+        () => `"./${mount['x-project-path']}=none"`,
+      );
+    throw error;
+  });
+
+/** Returns warnings about bind mounts that a service writes to, but that the swarm does not track or back up. */
+export function untrackedWarnings(
+  name: string,
+  { volumes = [], deploy }: ComposeService,
+): readonly string[] {
+  const listed = directoriesIn(deploy?.labels);
+  const paths = volumes
+    .filter(
+      (mount) => mount.type === 'bind' && !mount.read_only && mount['x-project-path'] === undefined,
+    )
+    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+    .map((mount) => cleanPath(pathOfMount(mount)))
+    .filter((path) => !isSystemPath(path));
+  const unlistable = volumes
+    .filter((mount) => !mount.read_only && mount['x-project-path'] !== undefined)
+    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+    .map(pathOfMount);
+  return [
+    ...paths.map(
+      (path) =>
+        `Warning: ${name} writes to ${path} on its node. That is not backed up. Add "${directoriesLabel}: ${path}" to its deploy.labels to back it up, or "${path}=none" if it is shared storage.`,
+    ),
+    ...unlistable.map(
+      (path) =>
+        `Warning: ${name} writes to ${path}, which cannot be backed up: it leads to a system directory, or its path has a comma or is too long.`,
+    ),
+  ];
+}

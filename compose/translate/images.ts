@@ -1,0 +1,110 @@
+import { shortImageName } from '../../domain/spec/image.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { ifNotFound } from '../../lib/http-error.ts';
+import { areEqualBuilds } from './equal-builds.ts';
+import type { ComposeService } from './service.ts';
+import type { StackApi } from '../stack-api.ts';
+import type { ComposeProject } from './stack-file.ts';
+
+type Named = readonly [name: string, service: ComposeService & { readonly image: string }];
+
+export const builtServices = ({ name: project, services = {} }: ComposeProject): readonly Named[] =>
+  Object.entries(services).flatMap(([name, service]) =>
+    service.build === undefined
+      ? []
+      : [[name, { ...service, image: service.image ?? `${project}-${name}` }] as const],
+  );
+
+export interface Build {
+  /** The services' names in the Compose file. */
+  readonly services: readonly string[];
+  readonly image: string;
+  readonly id: string;
+}
+
+type DeployedService = ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] };
+
+/**
+ * Names built images after their content, so that tasks are replaced only if it has changed. A service that names another one's image
+ * gets the same build, as in Docker Compose.
+ */
+export async function withBuiltImages(
+  project: ComposeProject,
+  builds: readonly Build[],
+  api: StackApi,
+  isDryRun: boolean,
+): Promise<ComposeProject> {
+  const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
+  const entries = Object.entries(named).map(async ([name, service]) => {
+    const { image = '', 'x-original-name': original = name } = service;
+    const own = builds.find((one) => one.services.includes(original));
+    const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
+    if (build === undefined) return [name, service] as const;
+    const deployed = await api
+      .get<DeployedService>(`/services/${api.stack}_${name}`)
+      .catch(ifNotFound);
+    if (own === undefined && (await isPinnedTo(api, deployed, build)))
+      return [name, service] as const;
+    const kept = await keptName(api, deployed, build);
+    // Tag it again, because an earlier natswarm version may not have recorded it as a build.
+    if (kept && !isDryRun) await tagBuild(api, `${kept.repo}:${kept.tag}`, kept, 0);
+    const { repo, tag } = kept ?? contentName(build.image, build.id);
+    return [name, { ...service, image: `${repo}:${tag}` }] as const;
+  });
+  return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
+}
+
+/** Reports whether a service already runs this build under its plain name, as versions before 0.5 deployed it. A new name restarts it. */
+async function isPinnedTo(
+  api: StackApi,
+  deployed: DeployedService | undefined,
+  { image, id }: Build,
+): Promise<boolean> {
+  if (deployed?.Spec.TaskTemplate.ContainerSpec?.Image !== shortImageName(image)) return false;
+  const pins = deployed.LocalImages ?? [];
+  return (await Promise.all(pins.map(({ ID }) => areEqualBuilds(api, ID, id)))).includes(true);
+}
+
+/** Resolves with the name of the service's present build, if that has another ID than the new one but the same content. */
+async function keptName(
+  api: StackApi,
+  deployed: DeployedService | undefined,
+  { image, id }: Build,
+): Promise<ImageName | undefined> {
+  const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Image ?? '';
+  const [presentId] = /[0-9a-f]{12}$/.exec(present) ?? [];
+  if (presentId === undefined || id.startsWith(`sha256:${presentId}`)) return undefined;
+  const name = contentName(image, presentId);
+  const isOfThisImage = shortImageName(`${name.repo}:${name.tag}`) === shortImageName(present);
+  return isOfThisImage && (await areEqualBuilds(api, present, id)) ? name : undefined;
+}
+
+/**
+ * Tags an image, and has the node record it as a build of this deploy.
+ * @param buildMs How long ago the build began. It is a duration, because the node's clock may differ.
+ */
+export async function tagBuild(
+  api: StackApi,
+  image: string,
+  name: ImageName,
+  buildMs: number,
+): Promise<void> {
+  const query = new URLSearchParams({
+    ...name,
+    'natswarm-prunable': '1',
+    'natswarm-build-ms': String(Math.floor(buildMs)),
+  });
+  await api.ask('POST', `/images/${image}/tag?${query.toString()}`);
+}
+
+type ImageName = Readonly<Record<'repo' | 'tag', string>>;
+
+const tagLengthMax = 128;
+
+/** Returns an image's content-based name: `app:1` with ID `f0e1d2c3b4a5…` becomes repo `app` and tag `1-f0e1d2c3b4a5`. */
+export function contentName(image: string, id: string): ImageName {
+  const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
+  const short = id.replace(/^sha256:/, '').slice(0, 12);
+  const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
+  return { repo, tag: before + short };
+}

@@ -1,0 +1,168 @@
+import { isIPv4, isIPv6 } from 'node:net';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import {
+  canEnd,
+  groupsLabel,
+  noNewPrivilegesLabel,
+  restartLabel,
+  sidecarLabel,
+} from '../../domain/spec/labels/compose.ts';
+import { httpLabels, httpRoutesOf } from '../../domain/spec/labels/http.ts';
+import { withEngineLabels } from './engine-fields.ts';
+import { mapped } from './kept-fields.ts';
+import type { ComposePort } from './ports.ts';
+import { type ComposeService, type ComposeServices, isComposeJob } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+import { deployedAs, ownerIn, withDeployLabels } from './stateful.ts';
+
+export interface LabelTarget {
+  readonly stack: string;
+  /** The stack's present services. */
+  readonly services: readonly ApiService[];
+}
+
+/** Replaces the fields that stack files lack by natswarm's labels for them. */
+export function withFieldsLabelled(project: ComposeProject, target: LabelTarget): ComposeProject {
+  const services = withSidecarPortsMoved(project.services ?? {});
+  const labelled = mapped(services, (given, name) => {
+    const confined = withPrivileges(withExposed(withRoutes(given)));
+    const bound = withPortBindings(withEngineLabels(confined));
+    const service = asSidecar(withHostAlias(bound, services), services, target.stack);
+    const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
+    return isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service;
+  });
+  return { ...project, services: labelled };
+}
+
+/**
+ * Reports whether a service without a restart policy stays stopped after exit code 0, as in Compose, instead of restarting, as in Swarm.
+ * A deployed service keeps its behaviour. A new one that sets its replicas or is global is meant to keep running.
+ */
+function runsOnce(
+  { restart, scale, deploy = {} }: ComposeService,
+  deployed: ApiService | undefined,
+): boolean {
+  if ((restart ?? deploy.restart_policy) !== undefined) return false;
+  if (deployed !== undefined) return canEnd(deployed.Spec);
+  return (deploy.replicas ?? scale) === undefined && deploy.mode !== 'global';
+}
+
+/** Moves each sidecar's ports to its owner, because a sidecar listens in its owner's network namespace. */
+function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
+  const portsIn = (name: string): readonly ComposePort[] => [
+    ...(services[name]?.ports ?? []),
+    ...Object.entries(services).flatMap(([other, one]) =>
+      ownerIn(one) === name ? portsIn(other) : [],
+    ),
+  ];
+  return mapped(services, (given, name) => {
+    const { ports: _, ...service } = given;
+    const own = ownerIn(service) === undefined ? portsIn(name) : [];
+    return own.length === 0 ? service : { ...service, ports: own };
+  });
+}
+
+/** Moves `natswarm.http.*` container labels to the service's labels, because Compose users are used to routes in container labels. */
+function withRoutes(service: ComposeService): ComposeService {
+  const labels = Object.entries(service.labels ?? {});
+  const routes = labels.filter(([name]) => name.startsWith('natswarm.http.'));
+  if (routes.length === 0) return service;
+  const others = Object.fromEntries(labels.filter((one) => !routes.includes(one)));
+  return withDeployLabels({ ...service, labels: others }, Object.fromEntries(routes));
+}
+
+/** Copies `expose` into a label if a route has no port, so that the route can use it. A range gives its two ends, so it is ambiguous. */
+function withExposed(service: ComposeService): ComposeService {
+  const { expose = [], deploy } = service;
+  const isDetected = httpRoutesOf(deploy?.labels)?.some(({ port }) => port === undefined);
+  const ports = expose.flatMap(
+    (one) => /^[\d-]+(?=(\/tcp)?$)/.exec(String(one))?.[0].split('-') ?? [],
+  );
+  if (!isDetected || ports.length === 0) return service;
+  return withDeployLabels(service, { [httpLabels.expose]: ports.join() });
+}
+
+function withPrivileges({
+  group_add: groups = [],
+  security_opt: options = [],
+  ...service
+}: ComposeService): ComposeService {
+  const others = options.filter((option) => !/^no-new-privileges([:=](true|false))?$/.test(option));
+  const isConfined = options.some((option) => /^no-new-privileges([:=]true)?$/.test(option));
+  return {
+    ...service,
+    ...(others.length > 0 && { security_opt: others }),
+    labels: {
+      ...service.labels,
+      ...(groups.length > 0 && { [groupsLabel]: groups.join() }),
+      ...(isConfined && { [noNewPrivilegesLabel]: 'true' }),
+    },
+  };
+}
+
+/** Moves differing port addresses into the label `natswarm.publish.bind-ports`. One common address uses `natswarm.publish.bind` instead. */
+function withPortBindings(service: ComposeService): ComposeService {
+  const { ports = [] } = service;
+  if (new Set(ports.map(({ host_ip: ip }) => ip)).size < 2) return service;
+  const bindings: string[] = [];
+  const unbound = ports.map((port) => {
+    const { host_ip: ip = '', ...rest } = port;
+    const { published = '', protocol = 'tcp', mode } = port;
+    const isUnique =
+      ports.filter(
+        (one) =>
+          one.published === published &&
+          one.protocol === port.protocol &&
+          !isIPv6(one.host_ip ?? ''),
+      ).length === 1;
+    if (
+      !isIPv4(ip) ||
+      ip === '0.0.0.0' ||
+      mode === 'host' ||
+      !/^[1-9]\d*$/.test(published) ||
+      !isUnique
+    )
+      return port;
+    bindings.push(`${published}/${protocol}=${ip}`);
+    return rest;
+  });
+  return withDeployLabels(
+    { ...service, ports: unbound },
+    { 'natswarm.publish.bind-ports': bindings.join() || undefined },
+  );
+}
+
+function withHostAlias(service: ComposeService, services: ComposeServices): ComposeService {
+  const { hostname = '', networks } = service;
+  const isOfService = Object.entries(services).some(
+    ([name, one]) => (one['x-original-name'] ?? name) === hostname,
+  );
+  if (networks === undefined || !/^[\w.-]+$/.test(hostname) || isOfService) return service;
+  const aliased = mapped(networks, (use) => ({
+    ...use,
+    aliases: [...new Set([...(use?.aliases ?? []), hostname])],
+  }));
+  return { ...service, networks: aliased };
+}
+
+function asSidecar(
+  given: ComposeService,
+  services: ComposeServices,
+  stack: string,
+): ComposeService {
+  const owner = ownerIn(given);
+  if (owner === undefined) return given;
+  if (!Object.hasOwn(services, owner))
+    throw new Error(`network_mode refers to undefined service ${owner}`);
+  const {
+    network_mode: _mode,
+    container_name: _name,
+    depends_on: { [owner]: _implied, ...dependencies } = {},
+    ...service
+  } = given;
+  return {
+    ...service,
+    depends_on: dependencies,
+    labels: { ...service.labels, [sidecarLabel]: `${stack}_${owner}` },
+  };
+}

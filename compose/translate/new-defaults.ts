@@ -1,0 +1,84 @@
+// Defaults that make new services behave as under Compose. A service that was migrated, or deployed by an earlier natswarm version, does
+// not get them, because they would change it or replace its tasks.
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import type { ServiceSpec } from '../../domain/model/spec.ts';
+import { ownNameLabel } from '../../domain/spec/labels/own-name.ts';
+import { isTmpfsEntry, tmpfsLabel, tmpfsParts } from '../../domain/spec/labels/tmpfs.ts';
+import { dataPathsOf } from '../../domain/orchestration/volume-placement/bound-data.ts';
+import {
+  firstSlotOf,
+  writtenVolumesOf,
+} from '../../domain/orchestration/volume-placement/claims.ts';
+import { tmpfsEntriesOf } from './mounts.ts';
+import type { ComposeService } from './service.ts';
+import { withDeployLabels } from './stateful.ts';
+
+const startPeriodS = 300;
+/** Matches an interval, as Compose prints it, below the 5 s at which the engine checks during a start period. */
+const shortInterval = /^(?:[1-4](?:\.\d+)?s|[\d.]+ms)$/;
+
+/** Gives a health check a default start period. Compose lets an unhealthy container finish a slow first start; a swarm replaces it. */
+export function withStartPeriod(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const { healthcheck: check } = service;
+  if (!check || check.disable || check.test?.[0] === 'NONE') return service;
+  // 0s is the default, which public files often spell out
+  if ((check.start_period ?? '0s') !== '0s') return service;
+  const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Healthcheck;
+  if (deployed !== undefined && present?.StartPeriod !== startPeriodS * 1e9) return service;
+  const { interval = '' } = check;
+  const pace = shortInterval.test(interval) && { start_interval: interval };
+  return { ...service, healthcheck: { ...pace, ...check, start_period: `${startPeriodS}s` } };
+}
+
+/** Labels a new service so that its name resolves to the task's own address inside it. Under Compose, a container can bind that name. */
+export function withOwnName(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const value = deployed === undefined ? 'task' : deployed.Spec.Labels?.[ownNameLabel];
+  return value === undefined ? service : withDeployLabels(service, { [ownNameLabel]: value });
+}
+
+/** Returns a note if the default start period would delay a rollback while the service's only task is down. */
+export function startPeriodAdvice(spec: ServiceSpec): string[] {
+  const { Mode, UpdateConfig, TaskTemplate } = spec;
+  const isSlow = TaskTemplate.ContainerSpec.Healthcheck?.StartPeriod === startPeriodS * 1e9;
+  const isDown = Mode.Replicated?.Replicas === 1 && UpdateConfig?.Order !== 'start-first';
+  const mayHaveData =
+    writtenVolumesOf(firstSlotOf({ id: '', spec, specVersion: 0 })).length > 0 ||
+    dataPathsOf(TaskTemplate).length > 0;
+  const advice = `Note: if an update never becomes healthy, the service is down for ${startPeriodS / 60} min before its rollback. Set a shorter healthcheck.start_period${mayHaveData ? '' : ', or the update order start-first'}.`;
+  return isSlow && isDown && UpdateConfig?.FailureAction === 'rollback' ? [advice] : [];
+}
+
+/** Puts a service's tmpfs entries in a container label. Entries without options are listed too, so that options added later apply. */
+export function withTmpfsOptions(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const entries = tmpfsEntriesOf(service).filter(isTmpfsEntry);
+  const { Labels: labels, Mounts: mounts } = deployed?.Spec.TaskTemplate.ContainerSpec ?? {};
+  const isNew = (entry: string): boolean =>
+    !mounts?.some(({ Target }) => Target === tmpfsParts(entry)[0].replaceAll('$$', '$'));
+  const applies = labels?.[tmpfsLabel] !== undefined || entries.some(isNew);
+  if (entries.length === 0 || !applies) return service;
+  return { ...service, labels: { [tmpfsLabel]: entries.join(' '), ...service.labels } };
+}
+
+/**
+ * Replaces an empty entrypoint with `[""]`, which clears the image's entrypoint; a swarm service treats an empty one as absent. That also
+ * drops the image's command, so it is done only if the service has its own.
+ */
+export function withEntrypointCleared(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+): ComposeService {
+  const mayClear =
+    deployed === undefined || Boolean(deployed.Spec.TaskTemplate.ContainerSpec?.Command?.length);
+  return service.entrypoint?.length === 0 && service.command?.length && mayClear
+    ? { ...service, entrypoint: [''] }
+    : service;
+}

@@ -1,0 +1,194 @@
+import { join } from 'node:path';
+import { compareText } from '../../domain/common/ids.ts';
+import type { ApiNode, ApiService, ApiTask } from '../../domain/model/docker-api.ts';
+import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
+import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
+import { pathWithin, realPath } from '../read/project-path.ts';
+import type { ComposeService } from './service.ts';
+
+/*
+ * A service that mounts from the project directory is pinned, with a `node.id==` constraint, to the node that has the data:
+ *
+ * 1. A deployed service keeps its node and its paths there, whichever machine deploys it. A new one that mounts the same
+ *    paths joins it.
+ * 2. Otherwise it is pinned to the node that deploys it.
+ * 3. Only its file moves or drops the pin: with constraints that exclude the node, or by spreading its replicas.
+ */
+
+export interface PinTarget {
+  readonly projectDir: string;
+  /** The node that has the project's directory; undefined for a remote daemon. */
+  readonly here: ApiNode | undefined;
+  readonly nodes: readonly ApiNode[];
+  /** The stack's present services and tasks. */
+  readonly services: readonly ApiService[];
+  readonly tasks: readonly ApiTask[];
+  readonly warn: (line: string) => void;
+}
+
+export interface PinRequest {
+  readonly name: string;
+  readonly service: ComposeService;
+  readonly deployed: ApiService | undefined;
+  /** The sources of the project's bind mounts from outside its directory. */
+  readonly hostPaths: readonly string[];
+}
+
+/** Where a deployed service has the project directory. */
+interface Location {
+  readonly nodeId: string;
+  readonly dir: string;
+}
+
+const pinPrefix = 'node.id==';
+
+const constraintsOf = ({ deploy }: ComposeService): readonly string[] =>
+  deploy?.placement?.constraints ?? [];
+
+const allows = (service: ComposeService, node: ApiNode | undefined): node is ApiNode =>
+  node !== undefined && nodeMatches(parseConstraints(constraintsOf(service)), asNode(node));
+
+/** Returns the service pinned to a node by the rules above, or unchanged if it needs no pin. */
+export function withPin(request: PinRequest, target: PinTarget): ComposeService {
+  const { service } = request;
+  const { here, nodes, projectDir } = target;
+  const mounts = (service.volumes ?? []).filter((one) => pathWithin(projectDir, one) !== undefined);
+  const { constraints: _, ...spreading } = service.deploy?.placement ?? {};
+  const isSpread = Object.keys(spreading).length > 0 && (service.deploy?.replicas ?? 1) > 1;
+  if (mounts.length === 0 || isSpread) return service;
+
+  const [location, ...others] = locationsOf(request, target);
+  // The service runs on several nodes, so all of them have the directory.
+  if (others.length > 0) return service;
+  if (location !== undefined) {
+    // after a restore of the swarm, a new server stands in for the node
+    const pin = parseConstraints([pinPrefix + location.nodeId]);
+    const node = nodes.find((one) => nodeMatches(pin, asNode(one)));
+    const isWritten = mounts.some(({ read_only }) => !read_only);
+    if (node === undefined && isWritten) requireNewNode(request, location);
+    if (allows(service, node)) return keptOn(node, location.dir, request, target);
+  }
+
+  if (!allows(service, here)) return service;
+  return pinnedTo(here, service, projectDir);
+}
+
+/** Reports whether a node already has the service's project directory. */
+export const keepsProjectDir = (request: PinRequest, target: PinTarget): boolean =>
+  locationsOf(request, target).length > 0;
+
+function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location): void {
+  if (constraintsOf(service).some((one) => /^\s*node\.(?:id|hostname)\s*==/i.test(one))) return;
+  throw new Error(
+    `service ${name} has its data in ${dir} on node ${nodeId}, which was removed: restore the data on another node, and add "node.hostname==NODE" to the service's deploy.placement.constraints`,
+  );
+}
+
+/** Pins a service to the node that already has its project directory at `dir`, and points its mounts at that directory. */
+function keptOn(
+  node: ApiNode,
+  dir: string,
+  { name, service, deployed, hostPaths }: PinRequest,
+  { here, projectDir, warn }: PinTarget,
+): ComposeService {
+  const isHere = node.ID === here?.ID;
+  // another directory on the same node is another checkout, whose own files Compose would mount too
+  if (isHere && realPath(dir) !== realPath(projectDir)) return pinnedTo(node, service, projectDir);
+  if (!isHere)
+    warn(
+      `Warning: ${name} stays on node ${hostnameOf(node)} and mounts from ${dir} there, not from this machine. To move it, copy the data and add a placement constraint.`,
+    );
+  const volumes = (service.volumes ?? []).map((mount) => {
+    const path = pathWithin(projectDir, mount);
+    if (path === undefined) return mount;
+    // a link to shared data may be in an earlier checkout than the other mounts
+    const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts?.find(
+      ({ Source = '', Target }) =>
+        !isHere &&
+        Target === mount.target &&
+        Source.endsWith(`/${path}`) &&
+        !hostPaths.includes(Source),
+    );
+    const source = (present?.Source ?? join(dir, path)).replaceAll('$', () => '$$');
+    return { ...mount, source, 'x-project-path': path, 'x-on-pinned-node': !isHere };
+  });
+  return pinnedTo(node, { ...service, volumes }, projectDir);
+}
+
+function pinnedTo({ ID }: ApiNode, service: ComposeService, projectDir: string): ComposeService {
+  const volumes = (service.volumes ?? []).map((mount) => {
+    const path = pathWithin(projectDir, mount);
+    return path === undefined ? mount : { 'x-project-path': path, ...mount };
+  });
+  const constraints = [...constraintsOf(service), `${pinPrefix}${ID}`];
+  const placement = { ...service.deploy?.placement, constraints };
+  return { ...service, volumes, deploy: { ...service.deploy, placement } };
+}
+
+/** Returns the nodes and paths at which the deployed stack already has this service's project directory. */
+function locationsOf(request: PinRequest, target: PinTarget): readonly Location[] {
+  const { service, deployed } = request;
+  const dir = deployed && projectDirOf(deployed, request, target);
+  if (deployed === undefined || dir === undefined)
+    return target.services
+      .flatMap((other) => {
+        const [nodeId, shared] = [pinOf(other, []), projectDirOf(other, request, target)];
+        return nodeId === undefined || shared === undefined ? [] : { nodeId, dir: shared };
+      })
+      .slice(0, 1);
+  const pin = pinOf(deployed, constraintsOf(service));
+  if (pin !== undefined) return [{ nodeId: pin, dir }];
+  // without a pin, its own constraints place it, unless it could now start on this node without its data
+  if (!allows(service, target.here)) return [];
+  return lastNodesOf(deployed, target).map((nodeId) => ({ nodeId, dir }));
+}
+
+/** Returns the node ID of the pin that an earlier deploy added, ignoring the Compose file's own constraints. */
+function pinOf({ Spec }: ApiService, own: readonly string[]): string | undefined {
+  const added = [...(Spec.TaskTemplate.Placement?.Constraints ?? [])];
+  for (const one of own) if (added.includes(one)) added.splice(added.indexOf(one), 1);
+  return added.findLast((one) => one.startsWith(pinPrefix))?.slice(pinPrefix.length);
+}
+
+/** Returns the directory from which a deployed service mounts one of the requested project paths. */
+function projectDirOf(
+  { Spec }: ApiService,
+  { service, hostPaths }: PinRequest,
+  { projectDir }: PinTarget,
+): string | undefined {
+  const binds = (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(
+    ({ Type, Source = '' }) => Type === 'bind' && !hostPaths.includes(Source),
+  );
+  const matches = (service.volumes ?? []).flatMap((mount) => {
+    const path = pathWithin(projectDir, mount);
+    return binds.flatMap(({ Source = '', Target }) => {
+      const isSameTarget = Target === mount.target;
+      if (path === '' && isSameTarget) return { dir: Source, isSameTarget };
+      const dir = path && dirAbove(path, Source);
+      return dir ? { dir, isSameTarget } : [];
+    });
+  });
+  return (matches.find(({ isSameTarget }) => isSameTarget) ?? matches[0])?.dir;
+}
+
+/** Returns the project directory, if the mounted `source` is the project's `path`, a directory above it, or one inside it. */
+function dirAbove(path: string, source: string): string | undefined {
+  const parts = path.split('/');
+  const ancestors = parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));
+  const mounted = ancestors.find((one) => source.endsWith(`/${one}`));
+  const end = mounted ? source.length - mounted.length - 1 : source.lastIndexOf(`/${path}/`);
+  return end > 0 ? source.slice(0, end) : undefined;
+}
+
+/** Returns the nodes on which a service runs, or else the one on which it last ran. */
+export function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): readonly string[] {
+  const own = tasks.filter(
+    ({ ServiceID, NodeID }) => ServiceID === ID && nodes.some((node) => node.ID === NodeID),
+  );
+  const running = own.filter(({ Status }) => Status.State === 'running');
+  const ended = own
+    .filter(({ Status }) => ['complete', 'failed', 'shutdown'].includes(Status.State))
+    .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt));
+  const last = running.length > 0 ? running : ended.slice(-1);
+  return [...new Set(last.map(({ NodeID = '' }) => NodeID))];
+}

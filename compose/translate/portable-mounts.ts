@@ -1,0 +1,359 @@
+import { createHash } from 'node:crypto';
+import { existsSync, statSync } from 'node:fs';
+import { join, relative, resolve } from 'node:path';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import { backupLabels } from '../../domain/spec/labels/backup.ts';
+import { directoriesLabel } from '../../domain/spec/labels/volume.ts';
+import {
+  directoriesIn,
+  entryText,
+  isWithin,
+} from '../../domain/orchestration/volume-placement/directories.ts';
+import { mapped } from './kept-fields.ts';
+import { keepsProjectDir, type PinTarget } from './pin.ts';
+import {
+  type Contents,
+  filesOf,
+  isBound,
+  type ProjectFile,
+  sentMax,
+  withFiles,
+} from '../read/project-files.ts';
+import { type ComposeMount, pathOfMount, pathWithin } from '../read/project-path.ts';
+import type { ComposeService } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+import { deployedAs, hostPathsOf, isEverywhere } from './stateful.ts';
+
+/*
+ * A remote swarm lacks the project directory, so a writable directory becomes a volume, and read-only files are sent with the release.
+ * A service that got such a volume keeps it when the project is deployed on a server. No flag turns a converted mount into a bind mount.
+ */
+
+export interface PortableTarget extends PinTarget {
+  readonly stack: string;
+  readonly isRemote: boolean;
+  /** The nodes have the client's paths, so a mount that is not deployed yet stays a bind mount. */
+  readonly keepsNewBinds?: boolean;
+  /** The names of the swarm's tracked volumes. */
+  readonly volumes: ReadonlySet<string>;
+}
+
+/** A volume that stands in for a project directory. */
+export interface DirectoryVolume {
+  readonly name: string;
+  readonly dir: string;
+  /** The subdirectories that services mount, which must therefore exist in the volume. */
+  readonly subpaths: readonly string[];
+  /** A service lists the directory as `./dir=none`. */
+  readonly isExcluded?: true;
+  /** The paths in it that reach their services in another way: read-only files, and directories with their own volume. */
+  readonly separate?: readonly string[];
+}
+
+export interface Portable {
+  readonly project: ComposeProject;
+  readonly volumes: readonly DirectoryVolume[];
+  /** For each bind mount that could not be converted, the reason, by its source path. */
+  readonly obstacles: ReadonlyMap<string, string>;
+}
+
+export const directoryVolumePrefix = 'dir-';
+
+/** Returns the volume key for a project path: `data/db` becomes `dir-data.db`. A hash is appended if the mapping loses characters. */
+function volumeKey(inProject: string): string {
+  const plain = inProject
+    .replaceAll(/[^\w/-]/g, '_')
+    .replaceAll('/', '.')
+    .slice(0, 100);
+  const isExact = plain.replaceAll('.', '/') === inProject;
+  return `${directoryVolumePrefix}${plain}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
+}
+
+const isDirectoryOrAbsent = (path: string): boolean =>
+  statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? true;
+
+/** Reports whether the service has a non-root `user` whom the directory's owner and mode allow to write. */
+function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  const [uid = '', gid] = user.split(':');
+  if (stats === undefined || ['', '0', 'root'].includes(uid)) return false;
+  const writeBit = gid === `${stats.gid}` ? 0o020 : 0o002;
+  return uid === `${stats.uid}` || (stats.mode & writeBit) !== 0;
+}
+
+/** Returns what an earlier deploy converted this mount to, or undefined if it is a bind mount or is not deployed. */
+function convertedForm(
+  deployed: ApiService | undefined,
+  mount: ComposeMount,
+  stack: string,
+): 'volume' | 'files' | undefined {
+  const { Mounts, Configs, Secrets } = deployed?.Spec.TaskTemplate.ContainerSpec ?? {};
+  const target = mount.target?.replaceAll('$$', '$');
+  const { Type, Source = '' } = Mounts?.find(({ Target }) => Target === target) ?? {};
+  if (Source.startsWith(`${stack}_${directoryVolumePrefix}`)) return 'volume';
+  const isFile = [...(Configs ?? []), ...(Secrets ?? [])].some(({ File }) => File?.Name === target);
+  return isFile || Type === 'tmpfs' ? 'files' : undefined;
+}
+
+/** A service's mount of a project path. */
+interface ProjectMount {
+  readonly mount: ComposeMount;
+  /** Relative to the project. */
+  readonly path: string;
+  /** The service is free to run on any node: it is not pinned, and has no deployed bind mount from the project. */
+  readonly isFree: boolean;
+  readonly deployedForm: ReturnType<typeof convertedForm>;
+}
+
+function projectMountsOf(
+  project: ComposeProject,
+  name: string,
+  target: PortableTarget,
+): readonly ProjectMount[] {
+  const { projectDir, stack } = target;
+  const service = project.services?.[name] ?? {};
+  const deployed = deployedAs(target, name);
+  const hostPaths = hostPathsOf(project, projectDir);
+  const isPinned = keepsProjectDir({ name, service, deployed, hostPaths }, target);
+  const mounts = (service.volumes ?? []).flatMap((mount) => {
+    const path = pathWithin(projectDir, mount);
+    return path === undefined ? [] : { mount, path };
+  });
+  const isFree = !isPinned && !mounts.some(({ mount }) => isBound(deployed, mount, projectDir));
+  return mounts.map(({ mount, path }) => {
+    const form = convertedForm(deployed, mount, stack);
+    // the node of a pinned service has the files
+    return { mount, path, isFree, deployedForm: isPinned && form === 'files' ? undefined : form };
+  });
+}
+
+const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
+  isFree || deployedForm === 'volume';
+
+/** Converts a project's bind mounts to volumes, configs and secrets where the nodes lack the project directory. */
+export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
+  new Conversion(project, target).result();
+
+class Conversion {
+  readonly #project: ComposeProject;
+  readonly #target: PortableTarget;
+  readonly #contents: Contents;
+  readonly #obstacles = new Map<string, string>();
+  readonly #volumes = new Map<string, { readonly subpaths: Set<string>; method?: string }>();
+  readonly #sent = new Map<string, number>();
+  /** The project mounts, by service name. */
+  readonly #mounts: Readonly<Record<string, readonly ProjectMount[]>>;
+  /** The directories that become volumes, relative to the project. */
+  readonly #written: readonly string[];
+
+  constructor(project: ComposeProject, target: PortableTarget) {
+    this.#project = project;
+    this.#target = target;
+    this.#contents = { configs: { ...project.configs }, secrets: { ...project.secrets } };
+    this.#mounts = mapped(project.services ?? {}, (_, name) =>
+      projectMountsOf(project, name, target),
+    );
+    const written = Object.entries(project.services ?? {})
+      .flatMap(([name, service]) => (isEverywhere(service) ? [] : this.#mountsOf(name)))
+      .filter(
+        ({ mount, path }) =>
+          !mount.read_only && path !== '' && isDirectoryOrAbsent(pathOfMount(mount)),
+      )
+      .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#exists(one.path)))
+      .map(({ path }) => path);
+    // a directory that has its own volume keeps it when the one above it is mounted too
+    this.#written = written.filter(
+      (path) =>
+        this.#exists(path) || !written.some((other) => other !== path && isWithin(path, other)),
+    );
+  }
+
+  result(): Portable {
+    const { projectDir, stack } = this.#target;
+    const services = mapped(this.#project.services ?? {}, (service, name) =>
+      this.#converted(name, service),
+    );
+    const added = [...this.#volumes].map(([path, { method }]) => [
+      volumeKey(path),
+      method ? { labels: { [backupLabels.method]: method } } : {},
+    ]);
+    const volumes = { ...this.#project.volumes, ...Object.fromEntries(added) } as NonNullable<
+      ComposeProject['volumes']
+    >;
+    return {
+      project: { ...this.#project, ...this.#contents, services, volumes },
+      volumes: [...this.#volumes].map(([path, { subpaths, method }]) => {
+        const dir = join(projectDir, path);
+        const separate = this.#separateIn(dir);
+        return {
+          name: `${stack}_${volumeKey(path)}`,
+          dir,
+          subpaths: [...subpaths],
+          ...(method === 'none' && { isExcluded: true }),
+          ...(separate.length > 0 && { separate }),
+        };
+      }),
+      obstacles: this.#obstacles,
+    };
+  }
+
+  #separateIn(dir: string): readonly string[] {
+    const volumes = [...this.#volumes.keys()].map((path) => join(this.#target.projectDir, path));
+    return [...this.#sent.keys(), ...volumes]
+      .filter((path) => path !== dir && isWithin(path, dir))
+      .map((path) => relative(dir, path));
+  }
+
+  #mountsOf(name: string): readonly ProjectMount[] {
+    return this.#mounts[name] ?? [];
+  }
+
+  /** Reports whether the mount must be converted, because the nodes lack its path. */
+  #cannotBind({ isFree, deployedForm }: ProjectMount): boolean {
+    const { isRemote, keepsNewBinds } = this.#target;
+    return isRemote && (deployedForm !== undefined || (isFree && !keepsNewBinds));
+  }
+
+  /** Returns the service's mounts that are converted. A free service that uses a volume is converted entirely, so that it is not pinned. */
+  #selected(name: string): readonly ProjectMount[] {
+    const mounts = this.#mountsOf(name);
+    const inVolumes = mounts.filter((one) => mayUseVolume(one) && this.#volumeOf(one.path));
+    return mounts.filter(
+      (one) =>
+        this.#cannotBind(one) || inVolumes.includes(one) || (one.isFree && inVolumes.length > 0),
+    );
+  }
+
+  #exists(path: string): boolean {
+    return this.#target.volumes.has(`${this.#target.stack}_${volumeKey(path)}`);
+  }
+
+  #volumeOf(path: string): string | undefined {
+    return this.#written
+      .filter((dir) => isWithin(path, dir))
+      .sort((a, b) => b.length - a.length)[0];
+  }
+
+  #converted(name: string, service: ComposeService): ComposeService {
+    const selected = this.#selected(name);
+    if (selected.length === 0) return service;
+    const files: ProjectFile[] = [];
+    const volumes = (service.volumes ?? []).flatMap((mount): readonly ComposeMount[] => {
+      const { path, deployedForm } = selected.find((one) => one.mount === mount) ?? {};
+      if (path === undefined) return [mount];
+      const dir = this.#volumeOf(path);
+      const isFile = !isDirectoryOrAbsent(pathOfMount(mount));
+      if (dir !== undefined && !isEverywhere(service) && !(isFile && mount.read_only))
+        return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
+      const found = this.#filesOf(mount, isFile);
+      if (typeof found === 'string') {
+        if (this.#target.isRemote && deployedForm !== undefined)
+          throw new Error(
+            `nothing was deployed, because ./${path} can no longer be sent to ${name}: ${found}`,
+          );
+        this.#obstacles.set(pathOfMount(mount), found);
+        return [mount];
+      }
+      files.push(...found);
+      if (!mount.read_only)
+        this.#target.warn(
+          `${name}: ./${path} is sent with the release, and is read-only in the container`,
+        );
+      // a bind mount would hide the image's files in that directory
+      return isFile ? [] : [{ type: 'tmpfs', target: mount.target ?? '', tmpfs: { size: '1m' } }];
+    });
+    const converted = this.#withoutListed({ ...service, volumes });
+    return withFiles(converted, files, this.#target, this.#contents);
+  }
+
+  #asVolume(
+    name: string,
+    service: ComposeService,
+    mount: ComposeMount,
+    dir: string,
+    subpath: string,
+  ): ComposeMount {
+    const { projectDir, stack, warn } = this.#target;
+    const volume = this.#volumes.get(dir) ?? { subpaths: new Set() };
+    const { method } =
+      directoriesIn(service.deploy?.labels).find(
+        ({ path }) => resolve(projectDir, path) === join(projectDir, dir),
+      ) ?? {};
+    if (subpath) volume.subpaths.add(subpath);
+    this.#volumes.set(dir, { ...volume, ...(method && { method }) });
+    const state = this.#exists(dir)
+      ? '. It exists already, so the local files are not copied. To send them with each deploy instead, mount them with :ro'
+      : existsSync(join(projectDir, dir))
+        ? '. It is filled once, and later deploys never change it'
+        : ', which starts empty';
+    warn(`${name}: ./${dir} is kept in the volume ${stack}_${volumeKey(dir)}${state}`);
+    const { target = '', read_only: isReadOnly } = mount;
+    const options = { ...(subpath && { subpath }), ...(this.#keepsOwner(dir) && { nocopy: true }) };
+    return {
+      type: 'volume',
+      source: volumeKey(dir),
+      target,
+      ...(isReadOnly && { read_only: true }),
+      ...(Object.keys(options).length > 0 && { volume: options }),
+    };
+  }
+
+  /**
+   * Reports whether the volume needs `nocopy`. Without it, the engine gives an empty volume the owner and mode of the image's directory.
+   * That suits the image's own user, so it is prevented only for a directory that was prepared for a service's `user`.
+   */
+  #keepsOwner(dir: string): boolean {
+    const { projectDir, stack, services } = this.#target;
+    const deployed = services
+      .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+      .filter(({ Source }) => Source === `${stack}_${volumeKey(dir)}`);
+    // A deployed mount keeps its setting, because a change would replace the tasks.
+    if (deployed.length > 0) return deployed.some(({ VolumeOptions }) => VolumeOptions?.NoCopy);
+    const path = join(projectDir, dir);
+    return Object.entries(this.#project.services ?? {}).some(
+      ([name, service]) =>
+        this.#mountsOf(name).some((one) => one.path === dir) && isMadeFor(path, service),
+    );
+  }
+
+  /** Returns the files to send for a mount, or a string with the reason why they cannot be sent. */
+  #filesOf(mount: ComposeMount, isFile: boolean): readonly ProjectFile[] | string {
+    const { projectDir } = this.#target;
+    if (!mount.read_only && !isFile)
+      return 'use a named volume, or mount it read-only to send its files';
+    const found = filesOf(
+      mount,
+      projectDir,
+      this.#written.map((dir) => join(projectDir, dir)),
+    );
+    if (typeof found === 'string') return `${found}. Copy it into the image, or use a volume`;
+    if (!mount.read_only && found[0]?.stats.size === 0)
+      return 'it is empty, so the service is meant to write it. Mount a directory instead';
+    for (const { path, stats } of found) this.#sent.set(path, stats.size);
+    const bytes = [...this.#sent.values()].reduce((sum, size) => sum + size, 0);
+    return this.#sent.size > sentMax.files || bytes > sentMax.bytes
+      ? `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`
+      : found;
+  }
+
+  /** Removes the project paths that were converted from the service's directories label. */
+  #withoutListed(service: ComposeService): ComposeService {
+    const { [directoriesLabel]: list, ...labels } = service.deploy?.labels ?? {};
+    if (list === undefined) return service;
+    const { projectDir } = this.#target;
+    const bound = (service.volumes ?? []).filter(({ type }) => type === 'bind').map(pathOfMount);
+    const isKept = (dir: string): boolean =>
+      !isWithin(dir, projectDir) ||
+      bound.some((source) => isWithin(source, dir) || isWithin(dir, source));
+    const kept = directoriesIn(service.deploy?.labels)
+      .filter(({ path }) => isKept(resolve(projectDir, path)))
+      .map(entryText);
+    return {
+      ...service,
+      deploy: {
+        ...service.deploy,
+        labels: { ...labels, ...(kept.length > 0 && { [directoriesLabel]: kept.join() }) },
+      },
+    };
+  }
+}

@@ -1,0 +1,127 @@
+import { statSync } from 'node:fs';
+import { limits } from '../../domain/common/limits.ts';
+import type { ApiService } from '../../domain/model/docker-api.ts';
+import type { Labels } from '../../domain/model/spec.ts';
+import { isTemplate } from '../../domain/spec/template/template.ts';
+import { isNodeLocal, volumeLabels } from '../../domain/spec/labels/volume.ts';
+import { type Fields, filledOnly, mapped } from './kept-fields.ts';
+import { type PinTarget, withPin } from './pin.ts';
+import {
+  type Contents,
+  fileBytesMax,
+  isBound,
+  isPublic,
+  type ProjectFile,
+  withFiles,
+} from '../read/project-files.ts';
+import { pathOfMount, pathWithin } from '../read/project-path.ts';
+import type { ComposeService } from './service.ts';
+import type { ComposeProject } from './stack-file.ts';
+import { sourcesOf } from './volumes-from.ts';
+
+/** The facts about the swarm that the placement of data depends on. */
+export interface DeployTarget extends PinTarget {
+  readonly stack: string;
+  readonly hasDefaultPolicy: boolean;
+}
+
+export const withDeployLabels = (service: ComposeService, labels: Fields): ComposeService => ({
+  ...service,
+  deploy: {
+    ...service.deploy,
+    labels: { ...(filledOnly(labels) as Labels), ...service.deploy?.labels },
+  },
+});
+
+export const deployedAs = (
+  { services, stack }: Pick<DeployTarget, 'services' | 'stack'>,
+  name: string,
+): ApiService | undefined => services.find(({ Spec }) => Spec.Name === `${stack}_${name}`);
+
+export const ownerIn = ({ network_mode: mode = '' }: ComposeService): string | undefined =>
+  /^service:(.+)/.exec(mode)?.[1];
+
+/** Adds the labels, constraints and configs with which services see the same data as on one machine. */
+export function withDataPlaced(project: ComposeProject, target: DeployTarget): ComposeProject {
+  const contents = { configs: { ...project.configs }, secrets: {} };
+  const hostPaths = hostPathsOf(project, target.projectDir);
+  const services = mapped(project.services ?? {}, (service, name) => {
+    const hasVolume = service.volumes?.some(({ type, source }) => type === 'volume' && source);
+    const labelled = withDeployLabels(service, {
+      [volumeLabels.policy]: hasVolume && !target.hasDefaultPolicy ? 'pinned' : undefined,
+      [volumeLabels.peers]: peersIn(project, name).join() || undefined,
+      [volumeLabels.anonymous]:
+        service.deploy?.labels?.[volumeLabels.policy] === 'any' ? undefined : 'keep',
+    });
+    const deployed = deployedAs(target, name);
+    const configured = withConfigs(labelled, deployed, target, contents);
+    const request = { name, service: configured, deployed, hostPaths };
+    return isEverywhere(service) ? configured : withPin(request, target);
+  });
+  return { ...project, configs: contents.configs, services };
+}
+
+/** Returns the sources of the project's bind mounts that are outside its directory. */
+export const hostPathsOf = (
+  { services = {} }: ComposeProject,
+  projectDir: string,
+): readonly string[] =>
+  Object.values(services)
+    .flatMap(({ volumes = [] }) => volumes)
+    .filter((mount) => mount.type === 'bind' && pathWithin(projectDir, mount) === undefined)
+    .map(pathOfMount);
+
+/** Reports whether a service is tied to no node, because it is global or has the volume policy `any`. */
+export const isEverywhere = ({ deploy }: ComposeService): boolean =>
+  deploy?.mode?.startsWith('global') === true || deploy?.labels?.[volumeLabels.policy] === 'any';
+
+/** Returns the services that shared volumes or network namespaces tie to this one, directly or indirectly. */
+function peersIn(
+  { services = {}, volumes = {} }: ComposeProject,
+  first: string,
+): readonly string[] {
+  const tiesOf = (name: string): readonly string[] => {
+    const service = services[name] ?? {};
+    const local = (service.volumes ?? []).flatMap(({ type, source = '' }) => {
+      const { name: full = '', driver, driver_opts: options } = volumes[source] ?? {};
+      return type === 'volume' && source && !isTemplate(full) && isNodeLocal(driver, options)
+        ? `volume ${source}`
+        : [];
+    });
+    const sources = sourcesOf(name, services).map((source) => source.name);
+    return isEverywhere(service) ? [] : [name, ownerIn(service) ?? name, ...sources, ...local];
+  };
+  const group = new Set([first]);
+  for (const name of group) {
+    const ties = tiesOf(name);
+    for (const other of Object.keys(services))
+      if (tiesOf(other).some((tie) => ties.includes(tie))) group.add(other);
+  }
+  return [...group].slice(1, limits.volumePeersMax + 1).sort();
+}
+
+/** Turns small read-only files into configs. Private files stay mounts, because the API shows configs; so do those of a deployed service. */
+function withConfigs(
+  service: ComposeService,
+  deployed: ApiService | undefined,
+  target: DeployTarget,
+  contents: Contents,
+): ComposeService {
+  const files: ProjectFile[] = [];
+  const volumes = (service.volumes ?? []).filter((mount) => {
+    const path = pathOfMount(mount);
+    const isRead = mount.read_only && !mount['x-written-elsewhere'];
+    if (
+      !isRead ||
+      pathWithin(target.projectDir, mount) === undefined ||
+      isBound(deployed, mount, target.projectDir)
+    )
+      return true;
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (!stats?.isFile() || stats.size === 0 || stats.size > fileBytesMax || !isPublic(stats))
+      return true;
+    files.push({ path, target: mount.target ?? '', stats });
+    return false;
+  });
+  return files.length === 0 ? service : withFiles({ ...service, volumes }, files, target, contents);
+}
