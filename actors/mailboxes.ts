@@ -10,7 +10,7 @@ export interface Message {
   readonly type: string;
   readonly body: unknown;
   /** Absent if the sender expects no reply. */
-  readonly reply?: (answer: unknown) => void;
+  readonly reply?: (response: unknown) => void;
 }
 
 /** How actors are reached: those of this process, and all others over the bus. */
@@ -44,11 +44,11 @@ export async function ask(
   const actor = registry.get(address);
   if (actor === undefined) return bus.request(subjectOf(address, type), body, timeoutMs);
   return new Promise((resolve, reject) => {
-    const late = (): void => reject(new BusError('timeout', `${address} does not answer`));
-    const timer = clock.setTimeout(late, timeoutMs);
-    const reply = (answer: unknown): void => {
+    const rejectAsLate = (): void => reject(new BusError('timeout', `${address} does not answer`));
+    const timer = clock.setTimeout(rejectAsLate, timeoutMs);
+    const reply = (response: unknown): void => {
       clock.clearTimeout(timer);
-      resolve(answer);
+      resolve(response);
     };
     actor.send({ type, body, reply });
   });

@@ -27,7 +27,7 @@ export interface Caller {
 }
 
 /** Returns the caller without its idempotency key, for commands that take none. */
-export function senderIn(caller: Caller): Omit<Caller, 'idempotencyKey'> {
+export function withoutIdempotencyKey(caller: Caller): Omit<Caller, 'idempotencyKey'> {
   const { idempotencyKey: _, ...sender } = caller;
   return sender;
 }
@@ -126,7 +126,7 @@ export interface ObjectUpdate extends ObjectRequest {
 
 /** The actions on objects of one kind, shared by Docker API routes and bus operations. `word` is an object's ID or name. */
 export interface ObjectActions {
-  readonly list: (deps: Deps, asked: ListRequest) => Promise<RouteReply>;
+  readonly list: (deps: Deps, request: ListRequest) => Promise<RouteReply>;
   readonly show: (
     deps: Deps,
     word: string,

@@ -27,7 +27,7 @@ export function warnOfLastState({ res }: RouteCall): void {
 }
 
 /** Marks an object as stale in a field that clients display: the state for `docker node ls`, the error for `docker service ps`. */
-function aged(route: string, object: unknown): unknown {
+function markedStale(route: string, object: unknown): unknown {
   const { Status, ...rest } = fieldsOrNone(object);
   const status = fieldsOrNone(Status);
   if (route.startsWith('GET /nodes'))
@@ -53,33 +53,38 @@ export class LastState {
   }
 
   async reply(route: string, handle: Handler, call: RouteCall): Promise<RouteReply | undefined> {
-    const old = route.startsWith('GET ') ? this.#routes[route as keyof Routes] : undefined;
+    const fallback = route.startsWith('GET ') ? this.#routes[route as keyof Routes] : undefined;
     const { socket } = call.req;
     // a client should see its own change
     if (!route.startsWith('GET ')) this.#until.delete(socket);
-    if (old === undefined) return handle(call);
-    if ((this.#until.get(socket) ?? 0) > performance.now()) return this.#old(route, old, call);
+    if (fallback === undefined) return handle(call);
+    if ((this.#until.get(socket) ?? 0) > performance.now())
+      return this.#replyFromLastState(route, fallback, call);
     try {
       return await handle(call);
     } catch (error) {
       if (!isNoLeader(error)) throw error;
       this.#until.set(socket, performance.now() + atOnceMs);
-      return this.#old(route, old, call);
+      return this.#replyFromLastState(route, fallback, call);
     }
   }
 
-  async #old(route: string, handle: Handler, call: RouteCall): Promise<RouteReply | undefined> {
+  async #replyFromLastState(
+    route: string,
+    handle: Handler,
+    call: RouteCall,
+  ): Promise<RouteReply | undefined> {
     // "not found" may be out of date, too
     warnOfLastState(call);
     const reply = await handle(call);
     if (reply === undefined) return undefined;
     const { body, items } = reply;
     function* all(): Iterable<unknown> {
-      for (const item of items ?? []) yield aged(route, item);
+      for (const item of items ?? []) yield markedStale(route, item);
     }
     return {
       ...reply,
-      ...(body !== undefined && { body: aged(route, body) }),
+      ...(body !== undefined && { body: markedStale(route, body) }),
       ...(items !== undefined && { items: all() }),
     };
   }

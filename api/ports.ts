@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../actors/byte-stream.ts';
 import type { ReadOptions } from '../actors/manager/ports.ts';
-import type { MeantImages } from '../actors/manager/remote/image-names.ts';
+import type { ResolvedImages } from '../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
 import type { LogItem } from '../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../actors/manager/remote/task-logs.ts';
@@ -17,7 +17,7 @@ import type { InitRequest, JoinRequest } from '../domain/managers/membership/req
 import type { EngineDisks } from '../domain/model/disks.ts';
 import type { Cluster } from '../domain/model/objects.ts';
 import type { TrafficMode, TunnelReport } from '../domain/model/tunnel.ts';
-import type { AttachAsk } from '../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../domain/orchestration/network/attachable.ts';
 import type { RealUse } from '../domain/orchestration/scheduler/real-use.ts';
 import type { Applied } from '../domain/store/changes.ts';
 import type { View } from '../domain/store/view.ts';
@@ -59,7 +59,7 @@ export interface LocalSwarm {
   /** Returns the state, at least as new as every write acknowledged before the call. Throws Docker's 503 messages on non-managers. */
   read(options?: ReadOptions): Promise<View>;
   /** Assigns a standalone container its addresses on attachable networks. When it resolves, this node's engine has those networks. */
-  attach(ask: AttachAsk): Promise<ContainerPlace>;
+  attach(request: AttachRequest): Promise<ContainerPlace>;
   leaderId(): string;
   /** Returns how far the leader's wall clock is ahead of this manager's, as of the last `read`, ms. */
   leaderClockOffsetMs(): number;
@@ -81,7 +81,7 @@ export interface LocalSwarm {
   /** Removes images of these nodes that natswarm has brought there and that nothing uses; with `isDry` it only finds them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;
   /** Resolves an image name to the local builds that nodes currently have for it, as opposed to images from a registry. */
-  imagesMeant(image: string): Promise<MeantImages>;
+  resolveLocalImages(image: string): Promise<ResolvedImages>;
   /** Starts distributing an image to these nodes, and returns their progress. Callers poll by repeating the call. */
   pushImage(
     image: string,

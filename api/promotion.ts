@@ -4,7 +4,7 @@ import { firstToEnd } from '../lib/scopes.ts';
 import type { LocalSwarm } from './ports.ts';
 
 /** How long to wait for a promotion, ms: as long as Docker's daemon waits for a join, or briefly if the node is down. */
-const patienceMs = { ready: 20_000, down: 3_000 } as const;
+const timeoutMs = { ready: 20_000, down: 3_000 } as const;
 
 /** Reports whether a promotion needs no more waiting: the node is a voter, was removed, or its spec does not have the manager role. */
 export function isRoleSettled(view: View, id: string): boolean {
@@ -25,38 +25,38 @@ export const untilPromoted = (
   swarm: Pick<LocalSwarm, 'read' | 'watch'>,
   id: string,
   scope: AbortSignal,
-): Promise<void> => untilSo(swarm, id, isRoleSettled, scope);
+): Promise<void> => waitForNode(swarm, id, isRoleSettled, scope);
 
 /** Waits until the log works without the server of a demoted manager, usually a second: then it may be removed. Never rejects. */
 export const untilReleased = (
   swarm: Pick<LocalSwarm, 'read' | 'watch'>,
   id: string,
   scope: AbortSignal,
-): Promise<void> => untilSo(swarm, id, isReleased, scope, patienceMs.ready);
+): Promise<void> => waitForNode(swarm, id, isReleased, scope, timeoutMs.ready);
 
-async function untilSo(
+async function waitForNode(
   swarm: Pick<LocalSwarm, 'read' | 'watch'>,
   id: string,
-  isSo: (view: View, id: string) => boolean,
+  condition: (view: View, id: string) => boolean,
   scope: AbortSignal,
   limitMs?: number,
 ): Promise<void> {
   // the command has succeeded, whether this manager can read the state or not
   const view = await swarm.read().catch(() => undefined);
-  if (view === undefined || isSo(view, id)) return;
+  if (view === undefined || condition(view, id)) return;
   const isReady = view.node(id)?.status.state === 'ready';
   const done = new AbortController();
-  const patience = timeoutSignal(limitMs ?? patienceMs[isReady ? 'ready' : 'down']);
-  const look = (): void => {
+  const timeout = timeoutSignal(limitMs ?? timeoutMs[isReady ? 'ready' : 'down']);
+  const check = (): void => {
     swarm.read().then(
-      (now) => isSo(now, id) && done.abort(),
+      (now) => condition(now, id) && done.abort(),
       () => undefined, // The next change is checked again, or the timeout expires.
     );
   };
   const off = swarm.watch((applied) => {
-    if (applied.some((change) => change.kind === 'node' && change.id === id)) look();
+    if (applied.some((change) => change.kind === 'node' && change.id === id)) check();
   });
-  look();
-  await aborted(firstToEnd([scope, patience, done.signal]));
+  check();
+  await aborted(firstToEnd([scope, timeout, done.signal]));
   off();
 }

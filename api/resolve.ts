@@ -2,7 +2,7 @@ import { daemonFault } from '../domain/common/errors.ts';
 import { compareText } from '../domain/common/ids.ts';
 import { type Node, type Service, type Task, taskName } from '../domain/model/objects.ts';
 import type { Release } from '../domain/model/release.ts';
-import { allTasksWithKept, taskOrKept } from '../domain/store/evidence.ts';
+import { allTasksWithEvidence, taskOrEvidence } from '../domain/store/evidence.ts';
 import type { View } from '../domain/store/view.ts';
 
 /**
@@ -35,8 +35,8 @@ export function findNode(view: View, word: string): Node | undefined {
 
 export function findTask(view: View, word: string): Task | undefined {
   return (
-    taskOrKept(view, word) ??
-    pick('task', word, allTasksWithKept(view), (task) => fullTaskName(task) === word)
+    taskOrEvidence(view, word) ??
+    pick('task', word, allTasksWithEvidence(view), (task) => fullTaskName(task) === word)
   );
 }
 
@@ -62,7 +62,7 @@ export function pick<T extends { readonly id: string }>(
   if (found.length > 1)
     throw daemonFault(
       'InvalidArgument',
-      `${kind} ${word} is ambiguous (${found.length} matches found): ${someOf(found)}; use the ID`,
+      `${kind} ${word} is ambiguous (${found.length} matches found): ${idListText(found)}; use the ID`,
     );
   return found[0];
 }
@@ -71,7 +71,7 @@ export function pick<T extends { readonly id: string }>(
 const idsShown = 10;
 
 /** Lists the IDs of ambiguous matches. Docker shows only their number, but a user needs the IDs if two nodes share a hostname. */
-function someOf(found: readonly { readonly id: string }[]): string {
+function idListText(found: readonly { readonly id: string }[]): string {
   const ids = found.map(({ id }) => id).sort(compareText);
   const rest = ids.splice(idsShown).length;
   return `${ids.join(', ')}${rest === 0 ? '' : ` and ${rest} more`}`;

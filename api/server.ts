@@ -28,7 +28,7 @@ import { registryRoutes } from './routes/registry.ts';
 import { serviceRoutes } from './routes/service.ts';
 import { stateLogRoutes } from './routes/state-log.ts';
 import { swarmRoutes } from './routes/swarm.ts';
-import { meetEngine, systemRoutes } from './routes/system.ts';
+import { refreshEngineIdentity, systemRoutes } from './routes/system.ts';
 import { taskActions } from './routes/task.ts';
 import { treeRoutes } from './routes/tree.ts';
 import { usageRoutes } from './routes/usage.ts';
@@ -68,7 +68,7 @@ const idleMs = 600_000;
 /**
  * Opening a log is followed by a pause of this many times its duration, because it costs the task's node and engine more than this manager.
  */
-const logRest = 9;
+const logPauseFactor = 9;
 
 const engineAt = (path: string): EngineClient =>
   new EngineClient(path, `Cannot connect to the Docker Engine at unix://${path}. Is it running?`);
@@ -85,7 +85,7 @@ export function createApi(options: ApiOptions): Api {
     readers: new Readers(log),
     cutStreams: new CutStreams(join(runDir, 'execs'), log),
     turns: new Turns(),
-    logTurns: new Turns(logRest),
+    logTurns: new Turns(logPauseFactor),
     readTlsInfo: options.tlsInfo,
     signClient,
     userOf: options.userOf ?? (() => Promise.resolve(undefined)),
@@ -108,7 +108,7 @@ export function createApi(options: ApiOptions): Api {
     deps,
     async listen(address, socketOptions = {}) {
       const server = frontServer(deps, router, sockets, connectionsMax);
-      await meetEngine(deps);
+      await refreshEngineIdentity(deps);
       await listenUnix(server, socketPathOf(address), socketOptions);
       servers.push(server);
     },
@@ -185,16 +185,16 @@ function frontServer(
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
   });
-  const unanswered = new WeakMap<Socket, number>();
+  const pendingRequests = new WeakMap<Socket, number>();
   /**
    * Routes a request, or closes a connection with too many pipelined ones. Node keeps reading while responses are pending, and each request
    * takes memory.
    */
   const take = (req: IncomingMessage, res: ServerResponse, wantsContinue: boolean): void => {
     const { socket } = req;
-    const count = (unanswered.get(socket) ?? 0) + 1;
-    unanswered.set(socket, count);
-    res.once('close', () => unanswered.set(socket, (unanswered.get(socket) ?? 1) - 1));
+    const count = (pendingRequests.get(socket) ?? 0) + 1;
+    pendingRequests.set(socket, count);
+    res.once('close', () => pendingRequests.set(socket, (pendingRequests.get(socket) ?? 1) - 1));
     if (count > limits.pipelinedRequestsMax) socket.destroy();
     if (!socket.destroyed) router.handle(req, res, wantsContinue);
   };

@@ -9,13 +9,13 @@ interface Waiting {
  * thousand at once waits longer itself.
  */
 export class Turns {
-  readonly #rest: number;
+  readonly #pauseFactor: number;
   readonly #waiting: Waiting[] = [];
   #isBusy = false;
   #begunAt = 0;
 
-  constructor(rest = 0) {
-    this.#rest = rest;
+  constructor(pauseFactor = 0) {
+    this.#pauseFactor = pauseFactor;
   }
 
   /** Resolves when it is the caller's turn. Callers that have given up are skipped. */
@@ -36,10 +36,10 @@ export class Turns {
       this.#isBusy = next.signal?.aborted !== true;
     }
     this.#begunAt = performance.now();
-    setImmediate(this.#rest === 0 ? this.#begin : this.#pause);
+    setImmediate(this.#pauseFactor === 0 ? this.#begin : this.#pause);
   };
 
   readonly #pause = (): void => {
-    setTimeout(this.#begin, this.#rest * (performance.now() - this.#begunAt));
+    setTimeout(this.#begin, this.#pauseFactor * (performance.now() - this.#begunAt));
   };
 }

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { DependencyAsk } from '../domain/orchestration/sessions/dependency.ts';
+import type { DependencyRequest } from '../domain/orchestration/sessions/dependency.ts';
 import { limits } from '../domain/common/limits.ts';
 import { dependencyKinds } from '../domain/model/dependency.ts';
 import { lenient, name, reader } from './wire.ts';
@@ -8,13 +8,13 @@ import { refusalBody } from './wire-fault.ts';
 const id = name(limits.descriptionNameMax);
 
 /** A node's request to the leader for something that one of its tasks depends on, such as a secret or a config. */
-const dependencyAsk: v.GenericSchema<unknown, DependencyAsk> = v.object({
+const dependencyRequest: v.GenericSchema<unknown, DependencyRequest> = v.object({
   taskId: id,
   kind: v.picklist([...dependencyKinds, 'network', 'volume', 'client']),
   id,
   request: v.optional(v.string()),
 });
-export const dependencyAskFrom = reader(dependencyAsk);
+export const dependencyRequestFrom = reader(dependencyRequest);
 
 /** The leader's response: the dependency's data, or the reason for the refusal. */
 const dependencyReply = v.union([

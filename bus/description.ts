@@ -3,7 +3,7 @@ import { limits } from '../domain/common/limits.ts';
 import type { NodeDescription } from '../domain/model/objects.ts';
 import { parseAddress } from '../domain/common/address.ts';
 import { portKeyText } from './probe-bodies.ts';
-import { count, cutLabels, cutLine, cutList, name, reader, whole } from './wire.ts';
+import { count, cutLabels, cutLine, cutList, name, reader, uncutText } from './wire.ts';
 
 const short = name(limits.descriptionNameMax);
 
@@ -60,7 +60,7 @@ export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe
     }),
     tls: v.exactOptional(
       v.object({
-        trustRoot: whole(limits.rootsTextMax),
+        trustRoot: uncutText(limits.rootsTextMax),
         issuerSubject: name(limits.statusTextLengthMax),
         issuerPublicKey: name(limits.statusTextLengthMax),
         // State that an earlier version stored has this field; see `hello`.

@@ -12,27 +12,27 @@ export const feedId = v.pipe(v.string(), v.regex(/^[a-z0-9]{1,64}$/i));
 export const feedSeq = countWithin(1, Number.MAX_SAFE_INTEGER);
 
 /** Managers read a stream of a node by pulling, one response at a time, so a slow reader delays only itself. */
-export const feedAsk = v.variant('ask', [
+export const feedRequest = v.variant('ask', [
   /** Requests the bytes after response `seq` - 1. A retry gets the same bytes. If there are none, the node waits up to `holdMs`. */
   v.object({
     ask: v.literal('next'),
     stream: feedId,
     seq: feedSeq,
-    bytes: countWithin(1, limits.logAnswerBytesMax),
+    bytes: countWithin(1, limits.logResponseBytesMax),
     holdMs: countWithin(0, limits.logHoldMsMax),
   }),
   /** `keep` is a keep-alive from a reader that has fallen behind. */
   v.object({ ask: v.picklist(['keep', 'close']), stream: feedId }),
 ]);
-export type FeedAsk = Readonly<v.InferOutput<typeof feedAsk>>;
+export type FeedRequest = Readonly<v.InferOutput<typeof feedRequest>>;
 
-const feedAnswer = v.union([
+const feedResponse = v.union([
   v.object({
     ok: v.literal(true),
     /** The node's wall clock, ms. */
     at: countWithin(0, Number.MAX_SAFE_INTEGER),
     /** The stream's next bytes. For a log, these are always whole frames. */
-    frames: bytesWithin(limits.logAnswerBytesMax + limits.logFrameBytesMax),
+    frames: bytesWithin(limits.logResponseBytesMax + limits.logFrameBytesMax),
     /** True in the stream's last response. */
     end: v.boolean(),
   }),
@@ -45,6 +45,6 @@ const feedAnswer = v.union([
     }),
   ),
 ]);
-export type FeedAnswer = Readonly<v.InferOutput<typeof feedAnswer>>;
+export type FeedResponse = Readonly<v.InferOutput<typeof feedResponse>>;
 /** Parses an agent's response, which is untrusted. Returns undefined if it is malformed. */
-export const feedAnswerFrom = reader(feedAnswer);
+export const feedResponseFrom = reader(feedResponse);

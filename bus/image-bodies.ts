@@ -14,9 +14,9 @@ const imageId = v.pipe(v.string(), v.regex(/^sha256:[0-9a-f]{64}$/));
 const key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
 
 /** A node's request for the nodes from which it can fetch the image of one of its tasks. */
-const sourcesAsk = v.object({ taskId: word });
-export const sourcesAskFrom = (body: unknown): string | undefined =>
-  readAs(sourcesAsk, body)?.taskId;
+const sourcesRequest = v.object({ taskId: word });
+export const sourcesRequestFrom = (body: unknown): string | undefined =>
+  readAs(sourcesRequest, body)?.taskId;
 
 const offer = v.object({
   id: imageId,
@@ -55,14 +55,14 @@ const sources = cutList(source, limits.imageSourcesMax);
 const keep = v.object({ references: v.array(image), keys: v.array(key) });
 
 /** Requests that a node remove an image if its disk usage is above `cleanup` percent. */
-const cleanupAsk = v.object({ cleanup: countWithin(1, 99), keep });
-export type CleanupAsk = Readonly<v.InferOutput<typeof cleanupAsk>>;
+const cleanupRequest = v.object({ cleanup: countWithin(1, 99), keep });
+export type CleanupRequest = Readonly<v.InferOutput<typeof cleanupRequest>>;
 
 /**
  * A manager's image request to a node. In the order of the union: offer an image, report whether it has a build, fetch an image,
  * list all images, name those that it can serve to other nodes, list those that may be removed, remove some of these, or clean up.
  */
-const imageAsk = v.union([
+const imageRequest = v.union([
   v.object({ image, pins: v.exactOptional(pins), isForFetch: v.exactOptional(v.boolean()) }),
   v.object({ locate: image, pins }),
   v.object({ push: image, sources }),
@@ -73,9 +73,9 @@ const imageAsk = v.union([
   v.object({ names: countWithin(1, limits.imagesNamedMax) }),
   v.object({ fetched: countWithin(1, limits.imagesListedMax), keep }),
   v.object({ remove: cutList(image, limits.imagesListedMax), keep }),
-  cleanupAsk,
+  cleanupRequest,
 ]);
-export const imageAskFrom = reader(imageAsk);
+export const imageRequestFrom = reader(imageRequest);
 
 const locateReply = v.object({ ok: v.literal(true), hasBuild: v.boolean() });
 /** Returns whether the node has the build, or undefined if its response is invalid. */
@@ -83,15 +83,15 @@ export const hasBuildFrom = (body: unknown): boolean | undefined =>
   readAs(locateReply, body)?.hasBuild;
 
 /** Requests that a node fetch an image for a release. An empty credential stands for none. */
-const prefetchAsk = v.object({
+const prefetchRequest = v.object({
   prefetch: image,
   releaseId: word,
   credentials: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(2)),
   pins,
   sources,
 });
-export type PrefetchAsk = Readonly<v.InferOutput<typeof prefetchAsk>>;
-export const prefetchAskFrom = reader(prefetchAsk);
+export type PrefetchRequest = Readonly<v.InferOutput<typeof prefetchRequest>>;
+export const prefetchRequestFrom = reader(prefetchRequest);
 
 const fetchReply = v.object({
   ok: v.literal(true),

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/common/limits.ts';
-import { type FeedAsk, feedAsk, feedId } from './feed-bodies.ts';
+import { type FeedRequest, feedRequest, feedId } from './feed-bodies.ts';
 import { countWithin, reader } from './wire.ts';
 
 const flag = v.fallback(v.boolean(), false);
@@ -11,7 +11,7 @@ const open = v.object({
   stream: feedId,
   taskId: feedId,
   /** If the whole log has fewer bytes, the response has it and ends the stream. */
-  wholeUpTo: v.exactOptional(countWithin(1, limits.logAnswerBytesMax)),
+  wholeUpTo: v.exactOptional(countWithin(1, limits.logResponseBytesMax)),
   options: v.object({
     stdout: flag,
     stderr: flag,
@@ -24,7 +24,7 @@ const open = v.object({
 });
 
 /** Requests of a manager to a node's agent about the log of one of the node's tasks (docs/internals/bus.md, logs of tasks). */
-export type LogAsk = FeedAsk | Readonly<v.InferOutput<typeof open>>;
-export const logAskFrom: (body: unknown) => LogAsk | undefined = reader(
-  v.variant('ask', [open, feedAsk]),
+export type LogRequest = FeedRequest | Readonly<v.InferOutput<typeof open>>;
+export const logRequestFrom: (body: unknown) => LogRequest | undefined = reader(
+  v.variant('ask', [open, feedRequest]),
 );

@@ -17,7 +17,7 @@ export function encodeMessage(subject: string, body: unknown, encoding: Encoding
  * Encodes a response. If it is too large, encodes a refusal instead, so that the requester need not wait for its timeout.
  * @param onError receives the encoding error
  */
-export function encodeAnswer(
+export function encodeResponse(
   subject: string,
   body: unknown,
   encoding: Encoding,

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 import { limits } from '../domain/common/limits.ts';
 import type { Task } from '../domain/model/objects.ts';
 import type { TableRow } from '../domain/model/network-rows.ts';
-import type { AttachAsk } from '../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../domain/orchestration/network/attachable.ts';
 import { bucketsOfTable } from '../domain/orchestration/network/table-digest.ts';
 import { pack, unpack } from './codec.ts';
 import { type LeaderTerm, leaderTerm } from './protocol.ts';
@@ -24,7 +24,7 @@ export type TableState = Readonly<v.InferOutput<typeof tableState>>;
 
 const packed = bytesWithin(Number.POSITIVE_INFINITY);
 /** What the leader sends about a node's networks. */
-const networkNews = v.variant('about', [
+const networkUpdate = v.variant('about', [
   /** The networks that the node is on, and no others. */
   v.object({
     ...leaderTerm.entries,
@@ -49,34 +49,34 @@ const networkNews = v.variant('about', [
     more: v.boolean(),
   }),
 ]);
-export type NetworkNews = Readonly<v.InferOutput<typeof networkNews>>;
-export const networkNewsFrom = reader(networkNews);
+export type NetworkUpdate = Readonly<v.InferOutput<typeof networkUpdate>>;
+export const networkUpdateFrom = reader(networkUpdate);
 type WithoutTerm<T> = T extends LeaderTerm ? Omit<T, keyof LeaderTerm> : never;
-export type TableNews = WithoutTerm<NetworkNews>;
+export type TableUpdate = WithoutTerm<NetworkUpdate>;
 
 /** `{}` requests the node's networks. With bucket digests, it requests the differences in one table; with an empty list, all of it. */
-const tablesAsk = v.object({
+const tablesRequest = v.object({
   networkId: v.exactOptional(id),
   digests: v.exactOptional(listWithin(count, bucketsOfTable)),
 });
-export type TablesAsk = Readonly<v.InferOutput<typeof tablesAsk>>;
-export const tablesAskFrom = reader(tablesAsk);
+export type TablesRequest = Readonly<v.InferOutput<typeof tablesRequest>>;
+export const tablesRequestFrom = reader(tablesRequest);
 
 /** The node has applied the table of this record. */
 const tableApplied = v.object({ networkId: id, index: count });
 export type TableApplied = Readonly<v.InferOutput<typeof tableApplied>>;
 export const tableAppliedFrom = reader(tableApplied);
 
-const serveAsk = v.object({ taskId: id, serving: v.boolean() });
-export type ServeAsk = Readonly<v.InferOutput<typeof serveAsk>>;
-export const serveAskFrom = reader(serveAsk);
+const serveRequest = v.object({ taskId: id, serving: v.boolean() });
+export type ServeRequest = Readonly<v.InferOutput<typeof serveRequest>>;
+export const serveRequestFrom = reader(serveRequest);
 
-const attachAsk: v.GenericSchema<unknown, AttachAsk> = v.object({
+const attachRequest: v.GenericSchema<unknown, AttachRequest> = v.object({
   networks: v.pipe(cutList(id, limits.attachedNetworksMax), v.minLength(1)),
   names: cutList(id, limits.attachedNamesMax),
   addresses: v.exactOptional(cutList(id, limits.attachedNetworksMax)),
 });
-export const attachAskFrom = reader(attachAsk);
+export const attachRequestFrom = reader(attachRequest);
 
 const attachReply = v.union([
   v.object({

@@ -43,7 +43,7 @@ export interface SubscribeOptions {
   /** Larger bodies are refused unread. */
   readonly bytesMax?: number;
   /** Reports whether the inbox of this node or client may get a response, for subjects that do not identify the sender. */
-  readonly answersTo?: (id: string) => boolean;
+  readonly mayRespondTo?: (id: string) => boolean;
 }
 
 export class BusError extends Error {
@@ -94,9 +94,9 @@ export interface LogGroup {
   /** Removes a lost server (its `peer` in the survey) from the group. */
   forget(peer: string): Promise<void>;
   /** Transfers the log's leadership to this node's server, or to any other than the present one. Rejects when that fails. */
-  handLead(to?: string): Promise<void>;
+  transferLeadership(to?: string): Promise<void>;
   /** Reports whether another manager's server listens at `route` (`host:port`). Never rejects. */
-  answers(route: string): Promise<boolean>;
+  isListening(route: string): Promise<boolean>;
 }
 
 /** A manager's own durable copy: checkpoint plus the records applied since. */

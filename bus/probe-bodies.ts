@@ -7,7 +7,7 @@ import { refusalBody } from './wire-fault.ts';
 /* Schemas of the requests by which managers probe a node: HTTP checks, occupied host ports, the overlay tunnel, and task usage. */
 
 /** A manager's request that a node fetch a URL from the network of one of its tasks. */
-const probeAsk = v.object({
+const probeRequest = v.object({
   taskId: name(limits.descriptionNameMax),
   url: shortText(limits.probeUrlLengthMax),
   /** If set, the node sends the request as the proxy would for this route, and the reply has `isSilent` instead of a status. */
@@ -19,8 +19,8 @@ const probeAsk = v.object({
     }),
   ),
 });
-export type ProbeAsk = Readonly<v.InferOutput<typeof probeAsk>>;
-export const probeAskFrom = reader(probeAsk);
+export type ProbeRequest = Readonly<v.InferOutput<typeof probeRequest>>;
+export const probeRequestFrom = reader(probeRequest);
 
 const flag = v.exactOptional(v.boolean());
 const probeReply = v.union([
@@ -32,11 +32,11 @@ export const probeReplyFrom = reader(probeReply);
 export const portKeyText = v.pipe(v.string(), v.regex(/^(?:tcp|udp|sctp)\/\d{1,5}$/));
 
 /** The leader's query for which of these ports are in use by programs on the host. */
-const portsAsk = v.object({
+const portsRequest = v.object({
   ports: v.pipe(v.array(v.object({ key: portKeyText, bind: v.string() })), v.readonly()),
 });
-export type PortsAsk = Readonly<v.InferOutput<typeof portsAsk>>;
-export const portsAskFrom = reader(portsAsk);
+export type PortsRequest = Readonly<v.InferOutput<typeof portsRequest>>;
+export const portsRequestFrom = reader(portsRequest);
 
 const heldPort = v.object({ key: portKeyText, program: cutLine(limits.programNameMax) });
 export const portsReplyFrom = reader(
@@ -75,7 +75,7 @@ const taskUsage = v.object({
   memory: count,
 });
 export const usageReplyFrom = reader(
-  v.object({ tasks: cutList(taskUsage, limits.taskUsagesAnsweredMax) }),
+  v.object({ tasks: cutList(taskUsage, limits.taskUsagesPerResponseMax) }),
 );
 
 /** Parses a manager's reply to `present`, the request that checks whether it is running. */

@@ -8,14 +8,14 @@ import { count, countWithin, cutLine, listOf, listWithin, reader, shortText } fr
 /* Schemas of the messages between the leader and the nodes for the HTTPS proxy. A site is a host name that the proxy serves. */
 
 /** A node's request for site changes after `version`. Versions are valid within one `feed`, which changes with the leader. */
-const sitesAsk = v.object({ feed: shortText(100), version: count });
-export type SitesAsk = Readonly<v.InferOutput<typeof sitesAsk>>;
-export const sitesAskFrom = reader(sitesAsk);
+const sitesRequest = v.object({ feed: shortText(100), version: count });
+export type SitesRequest = Readonly<v.InferOutput<typeof sitesRequest>>;
+export const sitesRequestFrom = reader(sitesRequest);
 
 /** A `SitePage`. The leader responds only when there is a change. */
 const sitesReply = v.object({
   ok: v.literal(true),
-  ...sitesAsk.entries,
+  ...sitesRequest.entries,
   changed: listOf<Site>(),
   hosts: v.exactOptional(listOf<string>()),
   gateway: v.string(),
@@ -86,7 +86,9 @@ export const socketsReplyFrom = reader(
 );
 
 /** Parses a request for the `DrainTerms` of a stopping task. It shares the subject of `ServeRequest`. */
-export const drainAskFrom = reader(v.object({ taskId: shortText(100), drains: v.literal(true) }));
+export const drainRequestFrom = reader(
+  v.object({ taskId: shortText(100), drains: v.literal(true) }),
+);
 
 export const drainReplyFrom = reader(
   v.union([

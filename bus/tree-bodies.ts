@@ -23,20 +23,21 @@ const treeRow = v.object({
 export type TreeRow = Readonly<v.InferOutput<typeof treeRow>>;
 
 /** A node's actors, as its untrusted agent reports them. `left` counts the actors that did not fit into `rows`. */
-const treeAnswer = v.object({
+const treeResponse = v.object({
   rows: cutList(treeRow, limits.treeRowsMax),
   left: count,
   /** The node's wall clock, ms. */
   at: v.exactOptional(count),
 });
-export type TreeAnswer = Readonly<v.InferOutput<typeof treeAnswer>>;
-export const treeAnswerFrom = reader(treeAnswer);
+export type TreeResponse = Readonly<v.InferOutput<typeof treeResponse>>;
+export const treeResponseFrom = reader(treeResponse);
 
 const refusal = v.object({ ok: v.literal(false), error: v.object({ message: text }) });
 /** Returns why a node refused to send its tree, or undefined if the body is not a refusal. */
 export const refusalFrom = (body: unknown): string | undefined =>
   readAs(refusal, body)?.error.message;
 
-const treeAsk = v.object({ rows: v.pipe(count, v.maxValue(limits.treeRowsMax)) });
+const treeRequest = v.object({ rows: v.pipe(count, v.maxValue(limits.treeRowsMax)) });
 /** Returns how many rows a manager requests, or undefined if the body is malformed. */
-export const treeAskFrom = (body: unknown): number | undefined => readAs(treeAsk, body)?.rows;
+export const treeRequestFrom = (body: unknown): number | undefined =>
+  readAs(treeRequest, body)?.rows;

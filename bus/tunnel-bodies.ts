@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { limits } from '../domain/common/limits.ts';
-import { type FeedAsk, feedAsk, feedId, feedSeq } from './feed-bodies.ts';
+import { type FeedRequest, feedRequest, feedId, feedSeq } from './feed-bodies.ts';
 import { volumeArchive, type VolumeArchive } from './storage-bodies.ts';
 import { bytesWithin, countWithin, reader } from './wire.ts';
 
@@ -22,13 +22,13 @@ const write = v.object({
   ask: v.literal('write'),
   stream: feedId,
   seq: feedSeq,
-  data: bytesWithin(limits.logAnswerBytesMax),
+  data: bytesWithin(limits.logResponseBytesMax),
   end: v.boolean(),
 });
 export type TunnelWrite = Readonly<v.InferOutput<typeof write>>;
 
 /** Requests of a manager to a node's agent about a connection that the agent makes for it (docs/internals/bus.md, containers of tasks). */
-export type TunnelAsk = FeedAsk | TunnelWrite | Readonly<v.InferOutput<typeof open>>;
-export const tunnelAskFrom: (body: unknown) => TunnelAsk | undefined = reader(
-  v.variant('ask', [open, write, feedAsk]),
+export type TunnelStreamRequest = FeedRequest | TunnelWrite | Readonly<v.InferOutput<typeof open>>;
+export const tunnelStreamRequestFrom: (body: unknown) => TunnelStreamRequest | undefined = reader(
+  v.variant('ask', [open, write, feedRequest]),
 );

@@ -25,7 +25,7 @@ export const name = (lengthMax: number) =>
   v.pipe(v.string(), v.maxLength(lengthMax), v.check(isPrintable));
 
 /** A text that is made printable, but rejected instead of truncated if it is too long. Truncated PEM, for example, is useless. */
-export const whole = (lengthMax: number) =>
+export const uncutText = (lengthMax: number) =>
   v.pipe(v.string(), v.maxLength(lengthMax), v.transform(printableText));
 
 export const shortText = (lengthMax: number) => v.pipe(v.string(), v.maxLength(lengthMax));
@@ -58,14 +58,14 @@ export const cutLabels = (lengthMax: number) =>
     v.check((given) => !Array.isArray(given)),
     v.record(v.string(), v.string()),
     v.transform((given) => {
-      const kept: [string, string][] = [];
+      const entries: [string, string][] = [];
       let length = 0;
       for (const [key, value] of Object.entries(given)) {
         length += key.length + value.length;
         if (length > lengthMax) break;
-        kept.push([printableLine(key), printableLine(value)]);
+        entries.push([printableLine(key), printableLine(value)]);
       }
-      return Object.fromEntries(kept);
+      return Object.fromEntries(entries);
     }),
   );
 

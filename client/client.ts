@@ -2,17 +2,23 @@ import type { IncomingMessage } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { callOver } from '../domain/interface/operations/http-call.ts';
 import type { Call, HttpOperation } from '../domain/interface/operations/mod.ts';
-import { volumeMeant } from '../domain/orchestration/volume-placement/directories.ts';
+import { recordNameOf } from '../domain/orchestration/volume-placement/directories.ts';
 import { HttpError } from '../lib/http-error.ts';
-import { askJson, findHost, findHostOfAnyVersion, messageIn, openRequest } from './ask-daemon.ts';
+import {
+  requestJson,
+  findHost,
+  findHostOfAnyVersion,
+  messageIn,
+  openRequest,
+} from './daemon-request.ts';
 import type { DaemonHost } from './host.ts';
 
 /** Sends one request to Docker's API and resolves with its JSON. */
-export type Ask = <T>(method: string, path: string, body?: object) => Promise<T>;
+export type SendRequest = <T>(method: string, path: string, body?: object) => Promise<T>;
 
 /** Returns a function that sends natswarm's own operations. */
-export const callsOver = (ask: Ask): Call<HttpOperation> =>
-  callOver(({ method, path, body }) => ask(method, path, body));
+export const callsOver = (sendRequest: SendRequest): Call<HttpOperation> =>
+  callOver(({ method, path, body }) => sendRequest(method, path, body));
 
 /**
  * The API client of one daemon. An error status rejects with an `HttpError`. Code that needs only `sendRequest` or `call` takes that
@@ -34,26 +40,26 @@ export class Client {
     return new Client(await findHost(flag));
   }
 
-  readonly ask: Ask = (method, path, body) =>
-    askJson(this.host, { method, path, body, ...this.#limit });
+  readonly sendRequest: SendRequest = (method, path, body) =>
+    requestJson(this.host, { method, path, body, ...this.#limit });
 
   /** Sends one of natswarm's own operations. */
   readonly call: Call<HttpOperation> = (name, request) => {
-    const send = callsOver(this.ask);
+    const send = callsOver(this.sendRequest);
     // A directory's path cannot be part of a route, so it is converted to the name under which the swarm tracks it.
     return name.startsWith('volume.') && 'id' in request
-      ? send(name, { ...request, id: volumeMeant(String(request.id)) })
+      ? send(name, { ...request, id: recordNameOf(String(request.id)) })
       : send(name, request);
   };
 
   get<T>(path: string): Promise<T> {
-    return this.ask('GET', path);
+    return this.sendRequest('GET', path);
   }
 
   async stream(path: string, signal: AbortSignal): Promise<IncomingMessage> {
-    const answer = await openRequest(this.host, { method: 'GET', path, signal });
-    if (answer.statusCode === 200) return answer;
-    throw new HttpError(answer.statusCode ?? 502, messageIn(await buffer(answer)));
+    const response = await openRequest(this.host, { method: 'GET', path, signal });
+    if (response.statusCode === 200) return response;
+    throw new HttpError(response.statusCode ?? 502, messageIn(await buffer(response)));
   }
 }
 

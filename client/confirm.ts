@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline/promises';
 
 /** Prompts on the terminal. Resolves with the trimmed input, which is empty after Ctrl-C or Ctrl-D. */
-export function answerTo(prompt: string): Promise<string> {
+export function promptLine(prompt: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise<string>((resolve) => {
     terminal.once('line', (line) => resolve(line.trim())).once('close', () => resolve(''));
@@ -16,8 +16,8 @@ export function answerTo(prompt: string): Promise<string> {
  */
 export async function isConfirmed(consequence: string, action: string): Promise<boolean> {
   if (!process.stdin.isTTY) throw new Error(`add --force to ${action}`);
-  const answer = await answerTo(`${consequence} Are you sure you want to continue? [y/N] `);
-  return /^y(es)?$/i.test(answer);
+  const response = await promptLine(`${consequence} Are you sure you want to continue? [y/N] `);
+  return /^y(es)?$/i.test(response);
 }
 
 export async function readPassword(prompt: string): Promise<string> {

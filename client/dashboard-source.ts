@@ -5,15 +5,15 @@ import type { DaemonApi } from '../dashboard/server/ports.ts';
 import { errorText } from '../domain/common/errors.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { linesOf } from '../lib/lines.ts';
-import { Unresponsive } from './ask-daemon.ts';
+import { Unresponsive } from './daemon-request.ts';
 import { Client } from './client.ts';
 import type { DaemonHost } from './host.ts';
 import type { Status } from '../dashboard/model/protocol.ts';
 
 /** Idle timeout of the watch stream, ms. The manager sends a line every 3 s. */
-const silenceMs = 15_000;
+const idleTimeoutMs = 15_000;
 
-function refuse(error: unknown): never {
+function throwAsHttpError(error: unknown): never {
   if (error instanceof HttpError) throw error;
   throw Object.assign(new HttpError(503, errorText(error)), { cause: error });
 }
@@ -30,25 +30,25 @@ export class DashboardSource implements DaemonApi {
     this.#client = new Client(host);
   }
 
-  ask<T>({ method, path, body }: Parameters<DaemonApi['ask']>[0]): Promise<T> {
-    return this.#client.ask<T>(method, path, body).catch(refuse);
+  sendRequest<T>({ method, path, body }: Parameters<DaemonApi['sendRequest']>[0]): Promise<T> {
+    return this.#client.sendRequest<T>(method, path, body).catch(throwAsHttpError);
   }
 
   get<T>(path: string): Promise<T> {
-    return this.ask({ method: 'GET', path });
+    return this.sendRequest({ method: 'GET', path });
   }
 
   stream(path: string, signal: AbortSignal): Promise<IncomingMessage> {
-    return this.#client.stream(path, signal).catch(refuse);
+    return this.#client.stream(path, signal).catch(throwAsHttpError);
   }
 
   async *watch(from: Place | undefined, scope: AbortSignal): AsyncGenerator<string> {
     const query = from && `?after=${from.index}&stream=${from.stream}`;
-    const answer = await this.stream(`/natswarm/watch${query ?? ''}`, scope);
-    answer.setTimeout(silenceMs, () =>
-      answer.destroy(new Unresponsive('the daemon stopped responding')),
+    const response = await this.stream(`/natswarm/watch${query ?? ''}`, scope);
+    response.setTimeout(idleTimeoutMs, () =>
+      response.destroy(new Unresponsive('the daemon stopped responding')),
     );
-    yield* linesOf(answer);
+    yield* linesOf(response);
   }
 
   /** Diagnoses a failed request: the daemon is unreachable, outside a swarm, locked, a worker, or without a leader. */

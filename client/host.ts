@@ -59,8 +59,10 @@ export function hostFrom(flag: string | undefined, env: Env = process.env): Daem
   const given = flag?.trim() ?? '';
   if (given !== '') return withTls({ url: urlOf(given), from: '--host' }, env);
   // NATSWARM_HOST is also the daemon's own setting, so it may list several addresses.
-  const ours = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
-  const own = ours.find((url) => !url.startsWith('tcp:') && url !== '') ?? ours.find(Boolean);
+  const natswarmHosts = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
+  const own =
+    natswarmHosts.find((url) => !url.startsWith('tcp:') && url !== '') ??
+    natswarmHosts.find(Boolean);
   if (own !== undefined) return withTls({ url: urlOf(own), from: 'NATSWARM_HOST' }, env);
   const docker = env['DOCKER_HOST']?.trim() ?? '';
   if (docker !== '') return withTls({ url: urlOf(docker), from: 'DOCKER_HOST' }, env);

@@ -3,7 +3,7 @@ import { lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** `x` is O_EXCL: it follows no link, and fails if the file exists. */
-const onlyNew = { mode: 0o600, flag: 'wx', flush: true } as const;
+const exclusiveCreate = { mode: 0o600, flag: 'wx', flush: true } as const;
 
 export const replaceFlag = ['--replace', 'overwrite existing files'] as const;
 
@@ -22,7 +22,7 @@ export function requireFree(file: string): void {
 export function writeOwnFile(file: string, data: string | Uint8Array, isReplacing = false): void {
   if (!isReplacing) requireFree(file);
   const written = isReplacing ? `${file}.${randomUUID()}` : file;
-  writeFileSync(written, data, onlyNew);
+  writeFileSync(written, data, exclusiveCreate);
   if (isReplacing) renameSync(written, file);
 }
 

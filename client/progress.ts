@@ -2,10 +2,10 @@
 export const progress = (text: string): boolean => process.stderr.write(`${text}\n`);
 
 /** Time until a wait is first reported, ms; doubles each time. */
-const silenceMs = 2_000;
+const firstReportMs = 2_000;
 
 /** Awaits the work, and prints `what` with the elapsed time at growing intervals until it finishes. */
-export async function during<T>(what: string, work: Promise<T>): Promise<T> {
+export async function withProgress<T>(what: string, work: Promise<T>): Promise<T> {
   const began = performance.now();
   let timer: NodeJS.Timeout | undefined;
   const reportAfter = (ms: number): void => {
@@ -14,7 +14,7 @@ export async function during<T>(what: string, work: Promise<T>): Promise<T> {
       reportAfter(2 * ms);
     }, ms);
   };
-  reportAfter(silenceMs);
+  reportAfter(firstReportMs);
   try {
     return await work;
   } finally {

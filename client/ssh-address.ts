@@ -10,14 +10,14 @@ export interface SshAddress {
 }
 
 /** The syntax of an SSH address. It is strict, so that no part can be mistaken for an option, or for shell syntax in a `ProxyCommand`. */
-const form =
+const addressPattern =
   /^(?:ssh:\/\/)?(?:(\w[\w.@-]*)@)?(?:(\w[\w.-]*)|\[([\da-fA-F:.]+)\])(?::([1-9]\d*))?(?:\/|(\/[\w./-]+))?$/;
 
 export const isSsh = (url: string): boolean => url.startsWith('ssh://');
 
 /** Parses `[ssh://][USER@]HOST[:PORT][/SOCKET]`. */
 export function sshAddress(text: string): SshAddress {
-  const [, user, name, ip = '', port, socket] = form.exec(text) ?? [];
+  const [, user, name, ip = '', port, socket] = addressPattern.exec(text) ?? [];
   if ((name !== undefined || isIPv6(ip)) && Number(port ?? 22) <= 65_535)
     return { user, host: name ?? ip, port, socket };
   // oxlint-disable-next-line regex/linear-time -- the CLI reads an address that its own user has given

@@ -2,7 +2,7 @@ import { userMessage } from '../client/user-message.ts';
 import type { Summary } from '../workflows/summary.ts';
 
 /** Runs a command, prints its result or error, and exits the process even if connections are still open. */
-export async function reporting(run: () => Promise<string | Summary | undefined>): Promise<void> {
+export async function runAndExit(run: () => Promise<string | Summary | undefined>): Promise<void> {
   try {
     const result = await run();
     const { text, isComplete } =
@@ -17,7 +17,7 @@ export async function reporting(run: () => Promise<string | Summary | undefined>
 }
 
 /** Makes the process exit quietly when the reader closes its output, as in `natswarm events DIR | head -1`. */
-export function endWithReader(): void {
+export function exitOnBrokenPipe(): void {
   for (const stream of [process.stdout, process.stderr])
     stream.on('error', ({ code }: NodeJS.ErrnoException) =>
       process.exit(code === 'EPIPE' ? undefined : 1),

@@ -1,6 +1,6 @@
 import tab from '@bomb.sh/tab/commander';
 import { addCommands, program } from './program.ts';
-import { endWithReader } from './reporting.ts';
+import { exitOnBrokenPipe } from './reporting.ts';
 import { commandFirst, dockerHint } from './docker-compat.ts';
 
 /** Runs every command but the daemon. */
@@ -8,7 +8,7 @@ export async function runCommand(): Promise<void> {
   addCommands();
   // `natswarm complete bash` prints the shell's completion of all commands
   tab(program);
-  endWithReader();
+  exitOnBrokenPipe();
   const args = commandFirst(process.argv.slice(2));
   const hint = dockerHint(args);
   if (hint !== undefined) program.showHelpAfterError(false).error(hint);

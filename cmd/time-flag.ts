@@ -14,10 +14,11 @@ export function timeFlag(text: string): Date {
 }
 
 /** Parses the value of a flag for a wait that 0 skips, ms. */
-export const waitIn = (text: string): number => (durationIn(text) === 0 ? 0 : limitIn(text));
+export const parseWaitMs = (text: string): number =>
+  durationIn(text) === 0 ? 0 : parseTimeoutMs(text);
 
 /** Parses the value of a flag such as `--timeout`, ms. */
-export function limitIn(text: string): number {
+export function parseTimeoutMs(text: string): number {
   const ms = durationIn(text);
   if (ms !== undefined && ms > 0) return ms;
   throw new InvalidArgumentError('use a duration such as 90s or 10m');

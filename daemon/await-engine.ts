@@ -6,7 +6,7 @@ import { type EngineFacts, engineFacts } from '../engine/engine-facts.ts';
 import type { Logger } from './log.ts';
 
 /** The interval of the "waiting" warning, the timeout of a request, and the pause before a retry, in ms. */
-const everyMs = { notice: 5_000, answer: 10_000, question: 250 } as const;
+const timingMs = { notice: 5_000, timeout: 10_000, retry: 250 } as const;
 
 /** Waits for the engine and returns its facts, or undefined if the scope aborts. It retries, as a starting engine may refuse requests. */
 export async function awaitEngine(
@@ -18,16 +18,16 @@ export async function awaitEngine(
   let error: string | undefined;
   const notice = setInterval(
     () => logger.warn({ engine, error }, 'waiting_for_engine'),
-    everyMs.notice,
+    timingMs.notice,
   );
   try {
     while (!scope.aborted)
       try {
         await executor.ready(scope);
-        return await engineFacts(engine, firstToEnd([scope, timeoutSignal(everyMs.answer)]));
+        return await engineFacts(engine, firstToEnd([scope, timeoutSignal(timingMs.timeout)]));
       } catch (thrown) {
         error = errorText(thrown);
-        await pause(systemClock, everyMs.question, scope);
+        await pause(systemClock, timingMs.retry, scope);
       }
     return undefined;
   } finally {

@@ -6,7 +6,7 @@ import { taskPlace } from '../engine/engine-facts.ts';
 import { writeTo } from '../storage/volumes/programs.ts';
 
 /** Connects to a port of a task of this machine, or else to its engine. */
-export async function connectHere(
+export async function connectLocally(
   engineSocket: string,
   to: TaskPort | undefined,
 ): Promise<ByteStream> {

@@ -4,7 +4,7 @@ import { getSystemErrorMap } from 'node:util';
 import { runProcess } from '../lib/process.ts';
 
 /** How long to wait for the lock. A daemon that was just killed may leave a child that still has its files open. */
-const heldSeconds = 1;
+const lockWaitSeconds = 1;
 /** The timeout of flock(1), which an unresponsive network file system would block forever. On a busy machine it starts slowly. */
 const lockLimitMs = 30_000;
 
@@ -64,7 +64,7 @@ function requireWritable(dir: string): void {
 async function lock(dir: string, refusal: string): Promise<() => void> {
   const fd = openSync(dir, constants.O_RDONLY | constants.O_DIRECTORY);
   const { code, stderr, isTimedOut } = await runProcess(
-    ['flock', '--timeout', String(heldSeconds), '3'],
+    ['flock', '--timeout', String(lockWaitSeconds), '3'],
     { stdio: ['ignore', 'ignore', 'ignore', fd], timeoutMs: lockLimitMs },
   ).catch(({ message }: Error) => ({ code: null, stderr: message, isTimedOut: false }));
   if (code === 0) return () => closeSync(fd);

@@ -2,8 +2,8 @@ import { get, type IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
-import type { ProbeAnswer } from '../actors/agent/probe-handler.ts';
-import type { ProbeAsk } from '../bus/probe-bodies.ts';
+import type { ProbeResponse } from '../actors/agent/probe-handler.ts';
+import type { ProbeRequest } from '../bus/probe-bodies.ts';
 import { Fault } from '../domain/common/errors.ts';
 import { limits } from '../domain/common/limits.ts';
 import { readAtMost } from '../domain/common/read-at-most.ts';
@@ -20,8 +20,8 @@ export async function probeTask(
   engineSocket: string,
   taskId: string,
   { url, ownPort }: ProbeUrl,
-  route?: ProbeAsk['route'],
-): Promise<ProbeAnswer> {
+  route?: ProbeRequest['route'],
+): Promise<ProbeResponse> {
   const { protocol, hostname, port, host, pathname, search } = new URL(
     url.replace('://:', '://localhost:'),
   );
@@ -49,7 +49,7 @@ export async function probeTask(
     // SNI allows no IP address. Without it, the certificate is verified against `host`.
     const sni = isIP(target) === 0 ? { servername: target } : {};
     const socket = isTls ? connectTls({ socket: plain, host: target, ...sni }) : plain;
-    return await answerOn(socket, { host, path: pathname + search }, signal);
+    return await getOverSocket(socket, { host, path: pathname + search }, signal);
   } catch (error) {
     if (signal.aborted)
       throw new Fault(
@@ -63,19 +63,19 @@ export async function probeTask(
 }
 
 /** Sends one GET request, and reads at most `limits.probeBytesMax` of the response. */
-async function answerOn(
+async function getOverSocket(
   socket: Duplex,
   { host, path }: { readonly host: string; readonly path: string },
   signal: AbortSignal,
-): Promise<ProbeAnswer> {
+): Promise<ProbeResponse> {
   const headers = { host, 'user-agent': 'natswarm', accept: '*/*', connection: 'close' };
   try {
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       get({ createConnection: () => socket, path, headers, signal }, resolve).on('error', reject);
     });
     const tooLarge = new Error(`the response exceeds ${limits.probeBytesMax} bytes`);
-    const body = await readAtMost(answer, limits.probeBytesMax, tooLarge);
-    return { status: answer.statusCode ?? 0, text: body.toString() };
+    const body = await readAtMost(response, limits.probeBytesMax, tooLarge);
+    return { status: response.statusCode ?? 0, text: body.toString() };
   } finally {
     socket.destroy();
   }

@@ -15,7 +15,7 @@ import { superviseDashboard } from './supervise-dashboard.ts';
 import { certificateTools } from './manager/certificate-tools.ts';
 import type { NodeFiles } from './node/node-files.ts';
 import type { ApiSocket } from './inherited-sockets.ts';
-import { nodeFigures } from './node-figures.ts';
+import { readNodeMetrics } from './node-metrics.ts';
 import { socketUsers } from './socket-user.ts';
 import { externalCas } from './wiring.ts';
 import { pullTracker } from './wire-images.ts';
@@ -40,7 +40,7 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
     wallNow: Date.now,
     userOf: socketUsers(),
     trackImage: pullTracker(config, files, log, 'build'),
-    metrics: { node: () => nodeFigures(config.stateDir, files), stopwatches },
+    metrics: { node: () => readNodeMetrics(config.stateDir, files), stopwatches },
     trace: (name, origin) => tracer.begin(name, origin),
     tlsInfo: (root) => tlsInfo(root, root),
     signClient: (cluster, clientId, request) =>
@@ -58,14 +58,14 @@ export async function serveApi(
   // The dashboard and the metrics listener use this internal socket.
   const socketPath = join(config.runDir, 'api.sock');
   await api.listen(`unix://${socketPath}`, { mode: 0o600, group: 'root' });
-  const hangUp = await serveRemotes(api, config, log);
+  const closeRemotes = await serveRemotes(api, config, log);
   const endMetrics = await serveMetrics(config.metricsAddr, socketPath);
   const endDashboard = superviseDashboard(config, socketPath, log);
   // These sockets come last, because a client that gets a response on them may assume that the daemon listens everywhere.
   for (const { path, ...options } of sockets) await api.listen(path, options);
   return async () => {
     await api.close(graceMs);
-    hangUp();
+    closeRemotes();
     endMetrics();
     endDashboard();
   };

@@ -34,7 +34,7 @@ export async function openManager(options: ManagerOptions): Promise<Manager> {
 }
 
 /** Serves bus clients' requests and sends them events while a manager runs here. Returns a function that stops that. */
-export function clientsOf(
+export function startServingClients(
   { api, config, files }: ManagerWiring,
   manager: RunningManager,
   bus: BusConnection,

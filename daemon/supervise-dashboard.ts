@@ -6,7 +6,7 @@ import type { Config } from './config.ts';
 /** Pauses before restarts, ms; the last one is repeated. */
 const pausesMs = [1_000, 5_000, 30_000] as const;
 /** A process that has run this long counts as stable, and the restart pauses start from the first one again. */
-const soundMs = 60_000;
+const stableMs = 60_000;
 
 export const tokenFileOf = ({ stateDir }: Pick<Config, 'stateDir'>): string =>
   `${stateDir}/dashboard-token`;
@@ -47,7 +47,7 @@ async function keepRunning(
     const began = performance.now();
     const error = await runOnce(args, scope);
     if (scope.aborted) return;
-    if (performance.now() - began > soundMs) tries = 0;
+    if (performance.now() - began > stableMs) tries = 0;
     log('dashboard_ended', { error }, 'warn');
     await pause(systemClock, pausesMs[Math.min(tries, pausesMs.length - 1)] ?? 0, scope);
   }

@@ -65,8 +65,8 @@ export function dialerIn(
   scope: AbortSignal,
   {
     nameservers = [],
-    areKept = false,
-  }: { readonly nameservers?: readonly string[]; readonly areKept?: boolean } = {},
+    keepsOpen = false,
+  }: { readonly nameservers?: readonly string[]; readonly keepsOpen?: boolean } = {},
 ): Dial {
   const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
@@ -76,19 +76,19 @@ export function dialerIn(
   const ended = child.ended
     .then(failureOf, errorText)
     .then((why) => Promise.reject(new DialerError(why)));
-  const answers: ((socket: Socket | undefined, error?: DialFailure) => void)[] = [];
+  const callbacks: ((socket: Socket | undefined, error?: DialFailure) => void)[] = [];
   const sockets: Socket[] = [];
   child.on('message', ({ id, error }: { id: number; error?: DialFailure }, socket?: Socket) => {
     // The 'error' event can be ignored, because reads and writes receive the error.
     if (socket) sockets.push(socket.on('error', () => undefined));
-    answers[id]?.(socket, error);
+    callbacks[id]?.(socket, error);
   });
-  ended.catch(() => areKept || sockets.forEach((socket) => socket.destroy()));
+  ended.catch(() => keepsOpen || sockets.forEach((socket) => socket.destroy()));
   return (to, timeout) =>
     new Promise((resolve, reject) => {
       // A send error is ignored, because the child's exit reports the cause.
-      child.send({ ...to, timeout, id: answers.length }, () => undefined);
-      answers.push((socket, error) =>
+      child.send({ ...to, timeout, id: callbacks.length }, () => undefined);
+      callbacks.push((socket, error) =>
         socket ? resolve(socket) : reject(Object.assign(new Error(error?.message), error)),
       );
       ended.catch(reject);
@@ -115,7 +115,7 @@ export async function connectFrom(
   const end = new AbortController();
   const dial = dialerIn(sandbox.namespace, firstToEnd([signal, end.signal]), {
     nameservers,
-    areKept: true,
+    keepsOpen: true,
   });
   try {
     const socket = await dial({ host: host === 'localhost' ? '127.0.0.1' : host, port }, 0);

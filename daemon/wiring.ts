@@ -86,7 +86,7 @@ export const externalCas = (files: NodeFiles): CfsslConnect =>
       keyPem: files.certificate('key'),
     }),
     timeoutMs: limits.externalCaMs,
-    answerBytesMax: limits.externalCaAnswerBytesMax,
+    responseBytesMax: limits.externalCaResponseBytesMax,
   });
 
 export function ownLink(

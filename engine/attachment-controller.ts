@@ -19,7 +19,7 @@ import { type Clock, pause } from '../lib/clock.ts';
 import { createdOf } from './docker-facts.ts';
 
 /** A container's endpoint on one network. */
-interface Place {
+interface Endpoint {
   readonly id: string;
   /** The network's name in the engine. */
   readonly network: string;
@@ -32,9 +32,9 @@ interface Engine {
 }
 
 /** The interval at which the engine is polled for the container. */
-const lookMs = 2_000;
+const pollMs = 2_000;
 /** How long a new container may take to appear. */
-const comesMs = 60_000;
+const appearTimeoutMs = 60_000;
 
 /**
  * Controls the task that attaches a standalone container to swarm networks (`domain/orchestration/sessions/attachment.ts`). The attachment lasts as long as
@@ -62,58 +62,58 @@ export class AttachmentController implements Controller {
   }
 
   async find(scope: AbortSignal): Promise<FoundContainer> {
-    const [place] = await this.#places(scope);
-    return place === undefined ? { kind: 'absent' } : { kind: 'running', run: runOf(place) };
+    const [endpoint] = await this.#endpoints(scope);
+    return endpoint === undefined ? { kind: 'absent' } : { kind: 'running', run: runOf(endpoint) };
   }
 
   /** Waits for the container, which the client that requested the attachment is now creating. */
   async prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
-    const end = this.#engine.clock.now() + comesMs;
+    const end = this.#engine.clock.now() + appearTimeoutMs;
     // short at first, or a container that comes and goes quickly would be missed
-    for (let looks = 1; this.#engine.clock.now() < end; looks++) {
-      const [place] = await this.#places(scope);
-      if (place !== undefined) return createdOf(place.id);
-      await this.#pause(scope, backoffMs({ firstMs: 100, maxMs: lookMs }, looks));
+    for (let polls = 1; this.#engine.clock.now() < end; polls++) {
+      const [endpoint] = await this.#endpoints(scope);
+      if (endpoint !== undefined) return createdOf(endpoint.id);
+      await this.#pause(scope, backoffMs({ firstMs: 100, maxMs: pollMs }, polls));
     }
     throw new EngineError('no container uses the address', false);
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    const [place] = await this.#places(scope);
-    if (place === undefined) throw new EngineError('the container was removed', false);
+    const [endpoint] = await this.#endpoints(scope);
+    if (endpoint === undefined) throw new EngineError('the container was removed', false);
     await this.#hooks.started(this.#task, scope);
-    return runOf(place);
+    return runOf(endpoint);
   }
 
   async wait(scope: AbortSignal): Promise<ContainerExit> {
     for (let lastId = ''; ; await this.#pause(scope)) {
-      const [place] = await this.#places(scope);
-      if (place === undefined) return { container: createdOf(lastId) };
-      lastId = place.id;
+      const [endpoint] = await this.#endpoints(scope);
+      if (endpoint === undefined) return { container: createdOf(lastId) };
+      lastId = endpoint.id;
     }
   }
 
   /** Disconnects the container from the networks. The container itself is not stopped. */
   async shutdown(scope: AbortSignal): Promise<ContainerExit | undefined> {
-    const places = await this.#places(scope);
+    const endpoints = await this.#endpoints(scope);
     await this.#hooks.stopping(this.#task, scope);
-    for (const { id: Container, network } of places)
+    for (const { id: Container, network } of endpoints)
       await this.#engine.docker
         .getNetwork(encodeURIComponent(network))
         .disconnect({ Container, Force: true, abortSignal: scope });
-    return places[0] && { container: createdOf(places[0].id) };
+    return endpoints[0] && { container: createdOf(endpoints[0].id) };
   }
 
   async remove(scope: AbortSignal): Promise<void> {
     await this.shutdown(scope);
   }
 
-  async #pause(scope: AbortSignal, ms = lookMs): Promise<void> {
+  async #pause(scope: AbortSignal, ms = pollMs): Promise<void> {
     await pause(this.#engine.clock, ms, scope);
     if (scope.aborted) throw abortedError();
   }
 
-  async #places(scope: AbortSignal): Promise<readonly Place[]> {
+  async #endpoints(scope: AbortSignal): Promise<readonly Endpoint[]> {
     const { docker, localNetworks: local } = this.#engine;
     const [containers, names]: readonly [ContainerInfo[], readonly string[]] = await Promise.all([
       docker.listContainers({ all: true, abortSignal: scope }),
@@ -131,4 +131,4 @@ export class AttachmentController implements Controller {
   }
 }
 
-const runOf = ({ id }: Place): ContainerRun => ({ container: createdOf(id), ports: [] });
+const runOf = ({ id }: Endpoint): ContainerRun => ({ container: createdOf(id), ports: [] });

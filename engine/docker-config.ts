@@ -54,9 +54,9 @@ export function containerBody(task: Task, node?: TemplateNode, allowed: readonly
   return {
     Image: withTag(spec.Image),
     Labels: containerLabels(task),
-    Env: filled([...(spec.Env ?? []), ...resourceEnv(task)]),
-    Entrypoint: filled(spec.Command),
-    Cmd: filled(spec.Args),
+    Env: nonEmpty([...(spec.Env ?? []), ...resourceEnv(task)]),
+    Entrypoint: nonEmpty(spec.Command),
+    Cmd: nonEmpty(spec.Args),
     Hostname: spec.Hostname,
     User: spec.User,
     WorkingDir: spec.Dir,
@@ -116,11 +116,11 @@ export function withParts(
   const networks = Object.entries(endpoints).map(([name, one]) => [name, endpointBody(one)]);
   return {
     ...body,
-    Env: filled([...(body.Env ?? []), ...env]),
+    Env: nonEmpty([...(body.Env ?? []), ...env]),
     HostConfig: {
       ...HostConfig,
-      Mounts: filled([...(HostConfig.Mounts ?? []), ...mounts]),
-      Binds: filled(binds),
+      Mounts: nonEmpty([...(HostConfig.Mounts ?? []), ...mounts]),
+      Binds: nonEmpty(binds),
       ...(engineDns && { Dns: engineDns.servers, DnsOptions: engineDns.options }),
       NetworkMode: Object.keys(endpoints)[0] ?? HostConfig.NetworkMode,
     },
@@ -201,7 +201,7 @@ function hostConfig(task: Task, spec: ContainerSpec) {
     NanoCpus: bounds?.NanoCPUs,
     Memory: bounds?.MemoryBytes,
     PidsLimit: bounds?.Pids,
-    Devices: filled(devicesOf(spec.Labels))?.map(({ path, inContainer, permissions }) => ({
+    Devices: nonEmpty(devicesOf(spec.Labels))?.map(({ path, inContainer, permissions }) => ({
       PathOnHost: path,
       PathInContainer: inContainer,
       CgroupPermissions: permissions,
@@ -237,7 +237,7 @@ export const stopGraceSeconds = ({ StopGracePeriod }: Partial<ContainerSpec>): n
   StopGracePeriod === undefined ? stopGraceSecondsDefault : Math.trunc(StopGracePeriod / 1e9);
 
 /** Returns undefined for an empty list, which in Swarm selects the image's default. */
-const filled = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
+const nonEmpty = <T>(list: readonly T[] | undefined): readonly T[] | undefined =>
   list === undefined || list.length === 0 ? undefined : list;
 
 const enginePort = (port: PortConfig): string => `${port.TargetPort}/${port.Protocol}`;
@@ -259,7 +259,7 @@ function portBindings(task: Task): Record<string, PortBinding[]> {
       HostIp,
       HostPort,
     }));
-    (bindings[enginePort(port)] ??= []).push(...(filled(bound) ?? [{ HostPort }]));
+    (bindings[enginePort(port)] ??= []).push(...(nonEmpty(bound) ?? [{ HostPort }]));
   }
   return bindings;
 }

@@ -6,18 +6,18 @@ import { jsonFrom } from '../lib/parse-json.ts';
 /** An error response of the engine, with its own text. */
 export class EngineReply extends EngineError {
   readonly status: number;
-  constructor(status: number, message: string, retryable = isEngineEnding(status, message)) {
+  constructor(status: number, message: string, retryable = isEngineShuttingDown(status, message)) {
     super(message, retryable);
     this.status = status;
   }
 }
 
 /** Texts with which calls fail while the engine shuts down or containerd is gone. */
-const endingTexts =
+const shutdownTexts =
   /shutting down|context canceled|transport is closing|error reading from server|: unavailable/i;
 
-const isEngineEnding = (status: number, message: string): boolean =>
-  status === 503 || (status >= 500 && endingTexts.test(message));
+const isEngineShuttingDown = (status: number, message: string): boolean =>
+  status === 503 || (status >= 500 && shutdownTexts.test(message));
 
 /** Codes of Node's errors for a missing or lost connection. */
 const unreachable: ReadonlySet<unknown> = new Set([

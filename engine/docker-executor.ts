@@ -128,7 +128,7 @@ class DockerExecutor implements Executor {
       isShuttingDown: options.isShuttingDown,
       recordedExits: options.recordedExits,
       allowed: options.allowed ?? [],
-      host: (scope) => this.#known(scope),
+      host: (scope) => this.#hostInfo(scope),
     };
   }
 
@@ -169,7 +169,7 @@ class DockerExecutor implements Executor {
       engine: this.#client,
       task,
       hooks,
-      files: async (scope) => hooks.prepare(task, await this.#known(scope), scope),
+      files: async (scope) => hooks.prepare(task, await this.#hostInfo(scope), scope),
       containerOf: (own, ownHooks) => new DockerController(own, this.#shared, ownHooks),
     });
     if (ofStorage) return ofStorage;
@@ -241,7 +241,7 @@ class DockerExecutor implements Executor {
     }
   }
 
-  async #known(scope: AbortSignal): Promise<ContainerHost & EngineTraits> {
+  async #hostInfo(scope: AbortSignal): Promise<ContainerHost & EngineTraits> {
     if (this.#host === undefined) await this.describe(scope);
     return this.#host as ContainerHost & EngineTraits;
   }

@@ -29,16 +29,16 @@ interface Outcome {
 }
 
 /** A pull in progress, which several callers may share. */
-interface Flight {
+interface PendingPull {
   readonly registry: string;
   readonly outcome: Promise<Outcome>;
   readonly abort: AbortController;
   /** Cancels the attempt unless the registry has responded or the image is missing here. */
-  readonly hurry: () => void;
+  readonly cancelIfPresent: () => void;
   /** Downloaded bytes, by layer. */
   readonly layers: Map<string, number>;
   /** The number of callers that wait for the pull. */
-  passengers: number;
+  waiters: number;
 }
 
 interface PullLine {
@@ -62,7 +62,7 @@ interface Attempt {
 export class Images {
   readonly #docker: Docker;
   readonly #options: ImageOptions;
-  readonly #flights = new Map<string, Flight>();
+  readonly #pendingPulls = new Map<string, PendingPull>();
   /** Oldest first; at most `pullsRememberedMax`. */
   readonly #outcomes = new Map<string, Outcome>();
   /** Silent registries, and since when; at most `registriesRememberedMax`. */
@@ -107,11 +107,11 @@ export class Images {
     for (const key of keys) this.#outcomes.delete(key);
     return {
       refresh: async (scope) => !isPinned(image) && refreshWithAny(this, image, credentials, scope),
-      isHere: (scope) => this.#isHere(image, scope),
+      isPresent: (scope) => this.#isPresent(image, scope),
       fetch: (scope) => fetchWithAny(this, image, credentials, scope),
       bytes: () =>
         keys
-          .flatMap((key) => [...(this.#flights.get(key)?.layers.values() ?? [])])
+          .flatMap((key) => [...(this.#pendingPulls.get(key)?.layers.values() ?? [])])
           .reduce((sum, bytes) => sum + bytes, 0),
     };
   }
@@ -131,17 +131,17 @@ export class Images {
   /** Joins the current attempt or begins one. The attempt is cancelled when all callers have left. */
   async #pull(image: string, auth: string | undefined, scope: AbortSignal): Promise<Outcome> {
     const key = keyOf(image, auth);
-    const flight = this.#flights.get(key) ?? this.#begin(key, image, auth);
-    flight.passengers += 1;
+    const pendingPull = this.#pendingPulls.get(key) ?? this.#begin(key, image, auth);
+    pendingPull.waiters += 1;
     try {
-      return await within(scope, flight.outcome, abortedError);
+      return await within(scope, pendingPull.outcome, abortedError);
     } finally {
-      flight.passengers -= 1;
-      if (flight.passengers === 0) flight.abort.abort();
+      pendingPull.waiters -= 1;
+      if (pendingPull.waiters === 0) pendingPull.abort.abort();
     }
   }
 
-  #begin(key: string, image: string, auth: string | undefined): Flight {
+  #begin(key: string, image: string, auth: string | undefined): PendingPull {
     const abort = new AbortController();
     const silence = new AbortController();
     const registry = registryOf(image);
@@ -149,29 +149,36 @@ export class Images {
     const outcome = this.#attempt(image, auth, abort.signal, silence, layers).then((attempt) => {
       const { failure } = attempt;
       const ended = { at: this.#options.clock.now(), failure };
-      if (this.#flights.get(key) === flight) this.#flights.delete(key);
+      if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
       // `retryable`: the engine was away, or all callers left; neither concerns the registry
       if (failure?.retryable === true) return ended;
       setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
       if (failure !== undefined)
         this.#options.report('image_not_pulled', { image, error: failure.message });
-      this.#judge(registry, attempt.isSilent === true);
+      this.#recordResponsiveness(registry, attempt.isSilent === true);
       return ended;
     });
-    const hurry = (): void => {
-      this.#ifHere(image, silence.signal, () => silence.abort());
+    const cancelIfPresent = (): void => {
+      this.#ifPresent(image, silence.signal, () => silence.abort());
     };
-    const flight: Flight = { registry, outcome, abort, hurry, layers, passengers: 0 };
+    const pendingPull: PendingPull = {
+      registry,
+      outcome,
+      abort,
+      cancelIfPresent,
+      layers,
+      waiters: 0,
+    };
     // a later caller starts a new pull
     abort.signal.addEventListener('abort', () => {
-      if (this.#flights.get(key) === flight) this.#flights.delete(key);
+      if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
     });
-    this.#flights.set(key, flight);
-    return flight;
+    this.#pendingPulls.set(key, pendingPull);
+    return pendingPull;
   }
 
   /** Records whether a registry responded. If it was silent, other pulls from it are cancelled where the engine already has their image. */
-  #judge(registry: string, isSilent: boolean): void {
+  #recordResponsiveness(registry: string, isSilent: boolean): void {
     if (!isSilent) {
       this.#silentSince.delete(registry);
       return;
@@ -180,25 +187,26 @@ export class Images {
     if (!this.#isSilent(registry))
       report('registry_silent', { registry, retryMs: registryRetryMs });
     setNewest(this.#silentSince, registry, clock.now(), limits.registriesRememberedMax);
-    for (const flight of this.#flights.values()) if (flight.registry === registry) flight.hurry();
+    for (const pendingPull of this.#pendingPulls.values())
+      if (pendingPull.registry === registry) pendingPull.cancelIfPresent();
   }
 
   /** Pulls the image once, and resolves with any failure instead of rejecting. */
   async #attempt(
     image: string,
     auth: string | undefined,
-    left: AbortSignal,
+    abandoned: AbortSignal,
     silence: AbortController,
-    layers: Flight['layers'],
+    layers: PendingPull['layers'],
   ): Promise<Attempt> {
     const { clock } = this.#options;
     const giveUp = (): void => silence.abort();
-    left.addEventListener('abort', giveUp);
+    abandoned.addEventListener('abort', giveUp);
     const record = await this.#options.trackPull?.(image);
     const begunAt = clock.now();
     const timer = clock.setTimeout(
-      () => this.#ifHere(image, silence.signal, giveUp),
-      limits.pullAnswerMs,
+      () => this.#ifPresent(image, silence.signal, giveUp),
+      limits.pullResponseMs,
     );
     try {
       const credentials = auth === undefined ? undefined : { base64: auth };
@@ -214,12 +222,12 @@ export class Images {
       await record?.();
       return {};
     } catch (error) {
-      if (silence.signal.aborted && !left.aborted)
+      if (silence.signal.aborted && !abandoned.aborted)
         return {
           failure: new EngineError('the registry did not respond in time', false),
           isSilent: true,
         };
-      const failure = engineError(error, left);
+      const failure = engineError(error, abandoned);
       const tookMs = clock.now() - begunAt;
       // the engine itself timed out; errors of the registry (denied, not found) are not 5xx
       const isSilent =
@@ -227,16 +235,16 @@ export class Images {
       return { failure, isSilent };
     } finally {
       clock.clearTimeout(timer);
-      left.removeEventListener('abort', giveUp);
+      abandoned.removeEventListener('abort', giveUp);
     }
   }
 
-  #ifHere(image: string, scope: AbortSignal, then: () => void): void {
-    const looked = this.#isHere(image, scope).then((isHere) => isHere && then());
-    background(looked, this.#options.report, 'image_not_looked_for');
+  #ifPresent(image: string, scope: AbortSignal, then: () => void): void {
+    const checked = this.#isPresent(image, scope).then((isHere) => isHere && then());
+    background(checked, this.#options.report, 'image_not_looked_for');
   }
 
-  async #isHere(image: string, scope: AbortSignal): Promise<boolean> {
+  async #isPresent(image: string, scope: AbortSignal): Promise<boolean> {
     try {
       const options: object = { abortSignal: scope }; // which the types do not have here
       await this.#docker.getImage(encodeURIComponent(image)).inspect(options);

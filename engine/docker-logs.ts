@@ -40,7 +40,7 @@ export async function* containerLog(
 }
 
 /** The maximum size of a batch, which fits into the smallest response to a manager. A longer line forms its own batch. */
-const batchBytesMax = limits.logAnswerBytesMin;
+const batchBytesMax = limits.logResponseBytesMin;
 
 /** Cuts the engine's frames into batches, without copying each line. */
 export async function* wholeFrames(stream: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {

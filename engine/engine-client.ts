@@ -56,12 +56,16 @@ export class EngineClient {
   readonly socketPath: string;
   readonly docker = dockerOver((call) => this.send(call));
   readonly #idle: Agent;
-  readonly #awayText: string | undefined;
+  readonly #unavailableText: string | undefined;
 
   /** @param unavailableText the error message if the engine cannot be reached; by default, the message contains the cause */
-  constructor(socketPath: string, awayText?: string, connectionsMax = Number.POSITIVE_INFINITY) {
+  constructor(
+    socketPath: string,
+    unavailableText?: string,
+    connectionsMax = Number.POSITIVE_INFINITY,
+  ) {
     this.socketPath = socketPath;
-    this.#awayText = awayText;
+    this.#unavailableText = unavailableText;
     this.#idle = new Agent({
       keepAlive: true,
       maxSockets: connectionsMax,
@@ -106,17 +110,17 @@ export class EngineClient {
   fetch(options: EngineRequest, body?: string): Promise<IncomingMessage> {
     const { method, signal, reuse = isRepeatable(method) } = options;
     return new Promise((resolve, reject) => {
-      let isAnswered = false;
+      let hasResponded = false;
       const send = (mayReuse: boolean): void => {
         const toEngine = this.open({ ...options, reuse: mayReuse });
         toEngine.on('error', (error) => {
-          const isStale = toEngine.reusedSocket && !isAnswered && signal?.aborted !== true;
+          const isStale = toEngine.reusedSocket && !hasResponded && signal?.aborted !== true;
           if (isStale) send(false);
           else reject(this.#failure(error, signal));
         });
-        toEngine.on('response', (answer) => {
-          isAnswered = true;
-          resolve(answer);
+        toEngine.on('response', (response) => {
+          hasResponded = true;
+          resolve(response);
         });
         toEngine.end(body);
       };
@@ -131,7 +135,7 @@ export class EngineClient {
       ...(body && { 'content-type': 'application/json' }),
       ...(registryAuth !== undefined && { 'x-registry-auth': registryAuth }),
     };
-    const answer = await this.fetch(
+    const response = await this.fetch(
       {
         method,
         path: `/${call.version ?? apiVersion}${path}?${queryText(query)}`,
@@ -141,8 +145,8 @@ export class EngineClient {
       },
       body && JSON.stringify(body),
     );
-    if (isStream === true && isGood(answer)) return answer;
-    const parsed = this.#parse(answer, signal);
+    if (isStream === true && isSuccess(response)) return response;
+    const parsed = this.#parse(response, signal);
     return registryCall.test(path)
       ? parsed.catch((error: unknown) => this.#blameRegistry(error, signal))
       : parsed;
@@ -154,11 +158,11 @@ export class EngineClient {
    */
   async #blameRegistry(error: unknown, signal?: AbortSignal): Promise<never> {
     if (!(error instanceof EngineReply && error.retryable)) throw error;
-    const isEnding = await this.json(`/images/${absentImage}/json`, signal).then(
+    const isShuttingDown = await this.json(`/images/${absentImage}/json`, signal).then(
       () => false,
       (other: unknown) => engineError(other).retryable,
     );
-    throw new EngineReply(error.status, error.message, isEnding);
+    throw new EngineReply(error.status, error.message, isShuttingDown);
   }
 
   /**
@@ -166,8 +170,8 @@ export class EngineClient {
    * @param path without the version
    */
   async json(path: string, signal?: AbortSignal, method = 'GET'): Promise<unknown> {
-    const answer = await this.fetch({ method, path: `/${apiVersion}${path}`, signal });
-    return this.#parse(answer, signal);
+    const response = await this.fetch({ method, path: `/${apiVersion}${path}`, signal });
+    return this.#parse(response, signal);
   }
 
   /** Forwards a client's request with the client's API version in `path`. It is a POST if it has a body. */
@@ -176,13 +180,16 @@ export class EngineClient {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
     };
-    const answer = await this.fetch({ method: 'GET', path, signal, ...post }, JSON.stringify(body));
-    return this.#parse(answer, signal);
+    const response = await this.fetch(
+      { method: 'GET', path, signal, ...post },
+      JSON.stringify(body),
+    );
+    return this.#parse(response, signal);
   }
 
-  async #parse(answer: IncomingMessage, signal?: AbortSignal): Promise<unknown> {
-    const body = (await this.read(answer, signal)).toString();
-    if (!isGood(answer)) throw replyError(answer.statusCode ?? 500, body);
+  async #parse(response: IncomingMessage, signal?: AbortSignal): Promise<unknown> {
+    const body = (await this.read(response, signal)).toString();
+    if (!isSuccess(response)) throw replyError(response.statusCode ?? 500, body);
     if (body === '') return undefined;
     try {
       return JSON.parse(body);
@@ -192,9 +199,9 @@ export class EngineClient {
   }
 
   /** Reads the whole body of a response. Rejects if it exceeds the size limit. */
-  async read(answer: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
+  async read(response: IncomingMessage, signal?: AbortSignal): Promise<Buffer> {
     try {
-      return await readAtMost(answer, limits.engineAnswerBytesMax, tooLarge);
+      return await readAtMost(response, limits.engineResponseBytesMax, tooLarge);
     } catch (error) {
       throw error === tooLarge ? error : this.#failure(error, signal);
     }
@@ -204,17 +211,17 @@ export class EngineClient {
     this.#idle.destroy();
   }
 
-  away(): EngineError {
-    return new EngineError(this.#awayText ?? 'the engine is unavailable', true);
+  unavailableError(): EngineError {
+    return new EngineError(this.#unavailableText ?? 'the engine is unavailable', true);
   }
 
   #failure(cause: unknown, signal?: AbortSignal): EngineError {
-    const isOwn = this.#awayText === undefined || signal?.aborted === true;
-    return isOwn ? engineError(cause, signal) : this.away();
+    const isOwn = this.#unavailableText === undefined || signal?.aborted === true;
+    return isOwn ? engineError(cause, signal) : this.unavailableError();
   }
 }
 
-const isGood = ({ statusCode = 500 }: IncomingMessage): boolean =>
+const isSuccess = ({ statusCode = 500 }: IncomingMessage): boolean =>
   statusCode < 300 || statusCode === 304; // of a container that is started or stopped already
 
 const queryText = (query: object): string =>

@@ -93,15 +93,15 @@ export async function execIn(
   const spec = { Cmd: command, Env: env, AttachStdout: true, AttachStderr: true };
   const { Id } = (await post(`${pathOf(container)}/exec`, spec)) as { readonly Id: string };
   const output = (await post(`/exec/${Id}/start`, { Tty: false }, true)) as IncomingMessage;
-  let said = '';
+  let stderr = '';
   const decoder = new TextDecoder();
   for await (const { stream, data } of framesOf(output))
     if (stream === 'stdout') await onOutput?.(data);
-    else said = tailWith(said, decoder.decode(data, { stream: true }));
+    else stderr = tailWith(stderr, decoder.decode(data, { stream: true }));
   // the output has no end mark, so a lost connection looks like its end
   const { ExitCode: code } = (await engine.send({ path: `/exec/${Id}/json`, signal })) as {
     readonly ExitCode: number | null;
   };
   if (code === null) throw new Error('the engine closed the connection before the command ended');
-  return { code, signal: null, stderr: said.trim(), isTimedOut: false };
+  return { code, signal: null, stderr: stderr.trim(), isTimedOut: false };
 }

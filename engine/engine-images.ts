@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import {
   aliasOf,
   type InspectedImage,
-  likeness,
+  fingerprint,
   type PinnedImage,
 } from '../domain/orchestration/images/offer.ts';
 import { withTag } from './docker-config.ts';
@@ -33,7 +33,7 @@ const pathOf = (name: string): string => `/images/${encodeURIComponent(name)}`;
 const untaggedMax = 32;
 
 export const keyOf = (image: InspectedImage): string =>
-  createHash('sha256').update(likeness(image)).digest('hex');
+  createHash('sha256').update(fingerprint(image)).digest('hex');
 
 export const createdAtOf = ({ Created = '' }: InspectedImage): number =>
   Math.max(0, Date.parse(Created) || 0);

@@ -1,6 +1,6 @@
 import { lstat, opendir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { keepers } from '../domain/orchestration/volume-placement/directories.ts';
+import { gitPlaceholderFiles } from '../domain/orchestration/volume-placement/directories.ts';
 
 /** The most entries that one search examines. It runs for each report on a volume. */
 export const searchedEntriesMax = 2_000;
@@ -25,7 +25,7 @@ export async function searchForData(
       const path = join(dir, entry.name);
       examined += 1;
       if (examined > searchedEntriesMax) return 'unknown';
-      if (keepers.has(entry.name) || (await isIgnored(path))) continue;
+      if (gitPlaceholderFiles.has(entry.name) || (await isIgnored(path))) continue;
       // A directory that cannot be examined, such as one whose name is not UTF-8, may hold data.
       const stats = entry.isDirectory() ? await lstat(path).catch(() => undefined) : undefined;
       if (!stats?.isDirectory()) return 'found';

@@ -10,7 +10,7 @@ import { inspectImage } from './engine-images.ts';
 export const reusedMs = 2_000;
 export const inspectionsMax = 64;
 /** The engine keeps this many events, so a list of this length may lack some. */
-const eventsKept = 256;
+const eventBufferSize = 256;
 const eventsTimeoutMs = 250;
 
 interface Inspection {
@@ -73,7 +73,7 @@ export class ImageInspections {
   async #isCurrent({ beganAt, beganAtWall }: Inspection): Promise<boolean> {
     if (this.#clock.now() - beganAt >= reusedMs) return false;
     const types = await this.#eventTypesSince(beganAtWall).catch(() => undefined);
-    return types !== undefined && types.length < eventsKept && !types.includes('image');
+    return types !== undefined && types.length < eventBufferSize && !types.includes('image');
   }
 
   /** Lists past events instead of following the stream, which may deliver a build's event after the next command. */

@@ -33,7 +33,7 @@ export class DockerLocalNetworks implements LocalNetworks {
 
   make(networks: readonly LocalNetwork[]): Promise<readonly string[]> {
     return this.#queue.run(async () => {
-      const found = await this.#found();
+      const found = await this.#list();
       const names: string[] = [];
       for (const network of networks)
         names.push(
@@ -44,20 +44,20 @@ export class DockerLocalNetworks implements LocalNetworks {
   }
 
   async named(ids: readonly string[]): Promise<readonly string[]> {
-    const found = await this.#found();
+    const found = await this.#list();
     return found.filter((network) => ids.includes(idOf(network))).map(({ Name }) => Name);
   }
 
   removeUnused(isUsed: (id: string) => boolean): Promise<boolean> {
     return this.#queue.run(async () => {
       let isAll = await this.#remove(probeName);
-      for (const network of await this.#found())
+      for (const network of await this.#list())
         if (!isUsed(idOf(network))) isAll = (await this.#remove(network.Id)) && isAll;
       return isAll;
     });
   }
 
-  #found(): Promise<readonly NetworkInspectInfo[]> {
+  #list(): Promise<readonly NetworkInspectInfo[]> {
     return this.#docker.listNetworks({ filters: { label: [localLabel] } });
   }
 

@@ -8,7 +8,7 @@ import type { MoveMark } from '../domain/model/volume-home.ts';
 import { isUnknownMove, outdatedText } from '../domain/orchestration/volume-placement/marks.ts';
 import { type EngineVolume, findVolume } from './docker-volumes.ts';
 import type { EngineClient } from './engine-client.ts';
-import { besideData, readNote, writeNote } from './volume-notes.ts';
+import { notePath, readNote, writeNote } from './volume-notes.ts';
 
 /*
  * Reads and writes move marks, which record on the source's disk that a volume was moved (domain/orchestration/volume-placement/marks.ts). A mark is the note
@@ -32,7 +32,7 @@ export async function writeMark(volume: EngineVolume, mark: MoveMark): Promise<b
   if (sent === undefined) return false;
   await writeNote(volume, 'moved', JSON.stringify({ mark, sent }));
   // The mark is needed after a power cut, which may also be what destroys the manager.
-  const directory = await open(dirname(besideData(volume, 'moved')));
+  const directory = await open(dirname(notePath(volume, 'moved')));
   await directory.sync().finally(() => directory.close());
   return true;
 }

@@ -40,9 +40,9 @@ const isSettable = ({ Config }: Plugin, entry: string): boolean =>
     );
 
 /** The interval at which the engine is polled for the plugin's state. */
-const lookMs = 2_000;
+const pollMs = 2_000;
 /** How long a plugin may take to start, in seconds. */
-const enableS = 30;
+const enableTimeoutSeconds = 30;
 
 /** The plugins that services have installed in this engine. Work on one plugin is done in order. */
 export class InstalledPlugins {
@@ -153,7 +153,7 @@ export class PluginController implements Controller {
       if (plugin.Enabled !== this.#isWanted())
         await (plugin.Enabled
           ? this.#post('disable', {}, scope)
-          : this.#post('enable', { timeout: String(enableS) }, scope));
+          : this.#post('enable', { timeout: String(enableTimeoutSeconds) }, scope));
       // by position, because an entry without a name may be a secret
       const ignored = (this.#spec.env ?? []).flatMap((entry, i) =>
         isSettable(plugin, entry) ? [] : (/^([^=]+)=/.exec(entry)?.[1] ?? `entry ${i + 1}`),
@@ -168,7 +168,7 @@ export class PluginController implements Controller {
       const { Enabled } = await this.#mustInspect(scope);
       if (Enabled !== this.#isWanted())
         throw new EngineError(`plugin ${Enabled ? 'enabled' : 'disabled'}`, false);
-      await pause(this.#plugins.clock, lookMs, scope);
+      await pause(this.#plugins.clock, pollMs, scope);
       if (scope.aborted) throw abortedError();
     }
   }

@@ -12,7 +12,7 @@ import {
   isDirectory,
   isWithin,
   pathOfDirectory,
-  volumeWord,
+  volumeDisplayName,
 } from '../domain/orchestration/volume-placement/directories.ts';
 import {
   directoryAt,
@@ -42,10 +42,10 @@ export interface CheckedVolumes {
   readonly confirm: (discard: () => Promise<void>) => Promise<void>;
 }
 
-function missing(name: string): EngineError {
-  const word = volumeWord(name);
+function missingVolumeError(name: string): EngineError {
+  const displayName = volumeDisplayName(name);
   return new EngineError(
-    `volume ${word} is missing on its node: adopt another copy if "natswarm volume ls" shows one. Otherwise run "natswarm volume restore ${shellWord(word)} --overwrite", or start empty with "natswarm volume release ${shellWord(word)}"`,
+    `volume ${displayName} is missing on its node: adopt another copy if "natswarm volume ls" shows one. Otherwise run "natswarm volume restore ${shellWord(displayName)} --overwrite", or start empty with "natswarm volume release ${shellWord(displayName)}"`,
     false,
   );
 }
@@ -54,7 +54,10 @@ function missing(name: string): EngineError {
  * Reports whether the volume is an empty replacement of the expected one. Any container that mounts a deleted volume makes the engine
  * create an empty one, even a `docker run` to search for the data.
  */
-async function isEmptyStandIn(volume: EngineVolume, dataId: string | undefined): Promise<boolean> {
+async function isEmptyReplacement(
+  volume: EngineVolume,
+  dataId: string | undefined,
+): Promise<boolean> {
   const isPlain = volume.Driver === 'local' && volume.Options?.['device'] === undefined;
   if (dataId === undefined || !isPlain || !existsSync(volume.Mountpoint)) return false;
   return (await readNote(volume, 'id')) !== dataId && isEmptyDir(volume.Mountpoint);
@@ -103,13 +106,19 @@ export async function checkTaskVolumes(
   for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
     const lost = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
     const volume = isDirectory(name) ? undefined : await findVolume({ docker }, name);
-    const isThere = isDirectory(name) ? !lost : volume && !(await isEmptyStandIn(volume, dataId));
-    if (!isThere && isRequired) throw missing(name);
-    const isOther = await writesToReplacement(docker, name, task, mounts);
+    const isThere = isDirectory(name)
+      ? !lost
+      : volume && !(await isEmptyReplacement(volume, dataId));
+    if (!isThere && isRequired) throw missingVolumeError(name);
+    const isReplacement = await writesToReplacement(docker, name, task, mounts);
     if (!isThere || (isDirectory(name) && (await isReplaced(docker, name))))
-      warnings.push(`volume ${volumeWord(name)} was removed from its node, and has started empty`);
-    else if (isOther)
-      warnings.push(`${volumeWord(name)} was replaced on its node, and may lack earlier data`);
+      warnings.push(
+        `volume ${volumeDisplayName(name)} was removed from its node, and has started empty`,
+      );
+    else if (isReplacement)
+      warnings.push(
+        `${volumeDisplayName(name)} was replaced on its node, and may lack earlier data`,
+      );
     if (lost) await forgetData(lost);
     const isLocal = isRequired && volume?.Driver === 'local';
     const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
@@ -133,7 +142,7 @@ export async function checkTaskVolumes(
           .getVolume(name)
           .remove()
           .catch(() => undefined);
-      throw missing(name);
+      throw missingVolumeError(name);
     }
   };
   return { warnings, confirm };

@@ -11,13 +11,13 @@ import { ifMissing } from '../lib/missing.ts';
 
 type Mounted = { readonly Mountpoint: string; readonly Notes?: string };
 
-export const besideData = ({ Mountpoint, Notes }: Mounted, name: string): string =>
+export const notePath = ({ Mountpoint, Notes }: Mounted, name: string): string =>
   join(Notes ?? dirname(Mountpoint), `natswarm-${name}`);
 
 const codeOf = (error: unknown): unknown => (error as NodeJS.ErrnoException).code;
 
 export const readNote = (volume: Mounted, name: string): Promise<string | undefined> =>
-  readlink(besideData(volume, name)).catch(ifMissing(undefined));
+  readlink(notePath(volume, name)).catch(ifMissing(undefined));
 
 /** Writes a note atomically, or removes it if `text` is undefined. */
 export async function writeNote(
@@ -25,7 +25,7 @@ export async function writeNote(
   name: string,
   text: string | undefined,
 ): Promise<void> {
-  const path = besideData(volume, name);
+  const path = notePath(volume, name);
   if (text === undefined) return rm(path, { force: true });
   // a measurement and a starting task may write the same note
   const draft = `${path}.${newDataId()}`;
@@ -42,7 +42,7 @@ export const newDataId = (): string => randomBytes(8).toString('hex');
 export async function dataIdOf(volume: Mounted): Promise<string | undefined> {
   const known = await readNote(volume, 'id');
   if (known !== undefined) return isDataId(known) ? known : undefined;
-  await symlink(newDataId(), besideData(volume, 'id')).catch((error: unknown) => {
+  await symlink(newDataId(), notePath(volume, 'id')).catch((error: unknown) => {
     if (codeOf(error) !== 'EEXIST' && codeOf(error) !== 'ENOENT') throw error;
   });
   return readNote(volume, 'id');

@@ -76,11 +76,11 @@ export function startProcess(
     child.stdout?.destroy();
   };
   if (endsAtExit) killAtExit(child, options);
-  let said = '';
+  let stderrTail = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
-    if (giveUpOn?.test(said)) return;
-    said = tailWith(said, chunk, stderrMax);
-    if (giveUpOn?.test(said)) kill();
+    if (giveUpOn?.test(stderrTail)) return;
+    stderrTail = tailWith(stderrTail, chunk, stderrMax);
+    if (giveUpOn?.test(stderrTail)) kill();
   });
   let isTimedOut = false;
   const expire = (): void => {
@@ -95,7 +95,12 @@ export function startProcess(
     .finally(() => scope?.removeEventListener('abort', kill))
     .then((): Exit => {
       scope?.throwIfAborted();
-      return { code: child.exitCode, signal: child.signalCode, stderr: said.trim(), isTimedOut };
+      return {
+        code: child.exitCode,
+        signal: child.signalCode,
+        stderr: stderrTail.trim(),
+        isTimedOut,
+      };
     });
   ended.catch(() => undefined);
   return Object.assign(child as ChildProcessWithoutNullStreams, { ended });

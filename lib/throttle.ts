@@ -103,7 +103,7 @@ export class Lasting {
   readonly #seen = new Map<string, { readonly since: number; last: number }>();
 
   /** Records an occurrence of a problem, and reports whether it is lasting. Kinds are never forgotten, so there must be few of them. */
-  isSo(kind: string, nowMs: number): boolean {
+  isLasting(kind: string, nowMs: number): boolean {
     const known = this.#seen.get(kind);
     if (known === undefined || nowMs > known.last + lastingMs.quiet) {
       this.#seen.set(kind, { since: nowMs, last: nowMs });

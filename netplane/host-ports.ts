@@ -5,7 +5,7 @@ import {
   type HeldPort,
   type MeshPort,
   meshPortsOf,
-  newAmong,
+  newlyExposedPorts,
 } from '../domain/orchestration/network/host-listeners.ts';
 import { sameData } from '../domain/common/same-data.ts';
 import type { Listener, Machine } from './ports.ts';
@@ -55,7 +55,7 @@ export class HostPorts {
   /** Returns the ports that must not be published yet: those that a host program listens on, and those added since the last review. */
   closed(): readonly string[] {
     const { guarded } = this.#wanted();
-    return newAmong(guarded, this.#published ?? guarded).map(({ key }) => key);
+    return newlyExposedPorts(guarded, this.#published ?? guarded).map(({ key }) => key);
   }
 
   /** Opens the ports that have no listener. Never rejects. */
@@ -64,7 +64,10 @@ export class HostPorts {
     if (this.#ingress === undefined) return;
     const { all, guarded } = this.#wanted();
     try {
-      const held = await this.#listenersOn(newAmong(guarded, this.#published ?? guarded), false);
+      const held = await this.#listenersOn(
+        newlyExposedPorts(guarded, this.#published ?? guarded),
+        false,
+      );
       this.#held = held.map(({ key }) => key);
       const before = this.#published;
       this.#published = all.filter(({ key }) => !this.#held.includes(key));

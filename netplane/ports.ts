@@ -50,7 +50,7 @@ export interface PortMtu extends Pick<NetworkDevice, 'name' | 'index' | 'mtu'> {
 }
 
 /** A route of this machine. */
-export interface Way {
+export interface MachineRoute {
   /** An address, or a CIDR. */
   readonly to: string;
   readonly device: string;
@@ -104,7 +104,7 @@ export interface Machine {
   listeners(withPrograms: boolean): Promise<readonly Listener[]>;
   routing(): Promise<Routing>;
   /** Returns the main routing table of a family (IPv4 by default), without default routes. */
-  routes(family?: 'ipv6'): Promise<readonly Way[]>;
+  routes(family?: 'ipv6'): Promise<readonly MachineRoute[]>;
   /** Repairs the engine's firewall and returns its state. A failure of ip6tables is an error only with `needsIpv6`. */
   firewall(needsIpv6: boolean): Promise<Firewall>;
   open(opening: Opening): Promise<void>;

@@ -51,7 +51,7 @@ export class Presence {
   /** Address of its name server. */
   dns: string | undefined;
   /** Index of the device that has the `peers` of the last `take`. */
-  #told: number | undefined;
+  #syncedDevice: number | undefined;
   /** Index of a device that has no peers yet. */
   #created: number | undefined;
 
@@ -63,7 +63,7 @@ export class Presence {
 
   /** Reports whether the device's peers are known without reading them. */
   get isKnown(): boolean {
-    return this.device === this.#told || this.device === this.#created;
+    return this.device === this.#syncedDevice || this.device === this.#created;
   }
 
   noteCreated(): void {
@@ -73,34 +73,37 @@ export class Presence {
   /** Notes that other programs may have changed the device's peers. */
   invalidate(): void {
     this.#created = undefined;
-    this.#told = undefined;
+    this.#syncedDevice = undefined;
   }
 
   /**
    * Returns the changes for the device; `done` must be called when they were applied.
    * @param found the device's actual peers; needed only if `isKnown` is false
    */
-  news(found: ReadonlyMap<string, string> = new Map()): {
+  takePeerChanges(found: ReadonlyMap<string, string> = new Map()): {
     readonly changes: EntryChanges;
     readonly done: () => void;
   } {
     const { device } = this;
     const changes =
-      this.#told === device ? this.peers.take() : changesFrom(found, this.peers.takeAll());
+      this.#syncedDevice === device ? this.peers.take() : changesFrom(found, this.peers.takeAll());
     this.invalidate();
-    return { changes: reachable(changes, this.isOverIpv6), done: () => (this.#told = device) };
+    return {
+      changes: reachable(changes, this.isOverIpv6),
+      done: () => (this.#syncedDevice = device),
+    };
   }
 }
 
 /** Omits nodes with addresses of the other family: the device would reject the whole batch. */
 function reachable(changes: EntryChanges, isOverIpv6: boolean): EntryChanges {
-  const within = (value: string | undefined): string | undefined =>
+  const ifSameFamily = (value: string | undefined): string | undefined =>
     value !== undefined && isIPv6(value) === isOverIpv6 ? value : undefined;
   return new Map(
     [...changes].flatMap(([name, { was, now }]) => {
       if (!name.startsWith('fdb ')) return [[name, { was, now }]];
-      const way = { was: within(was), now: within(now) };
-      return way.was === way.now ? [] : [[name, way]];
+      const change = { was: ifSameFamily(was), now: ifSameFamily(now) };
+      return change.was === change.now ? [] : [[name, change]];
     }),
   );
 }
@@ -112,7 +115,7 @@ export function isNeeded(table: Table, self: string): boolean {
   if (gatewayOf(table, self) === undefined) return false;
   return (
     table.tasksOf({ kind: 'node', id: self }).length > 0 ||
-    (network.isIngress && !table.isWithout('service'))
+    (network.isIngress && !table.hasNo('service'))
   );
 }
 

@@ -46,7 +46,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
 ];
 
 export const todoFor = (reason: string): string | undefined =>
-  advice.find(([words]) => words.test(reason))?.[1];
+  advice.find(([pattern]) => pattern.test(reason))?.[1];
 
 /** Problems that no check can end. */
 const lasting = new Set([
@@ -64,7 +64,7 @@ const failingMs = shortenedInTests(60_000);
 /** Logs each problem once, until it changes or ends. */
 export class Problems {
   readonly #report: Report;
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
   /** When each failure began, the oldest first. */
   readonly #failedAt = new Map<string, number>();
 
@@ -73,17 +73,17 @@ export class Problems {
   }
 
   get needsCheck(): boolean {
-    return [...this.#told.keys()].some((of) => !lasting.has(of));
+    return [...this.#reported.keys()].some((of) => !lasting.has(of));
   }
 
   /** Returns the oldest failure, if it has lasted long enough to need an operator. */
   get lastingFailure(): { readonly of: string; readonly reason: string } | undefined {
     const [of = '', at = Infinity] = [...this.#failedAt][0] ?? [];
     if (performance.now() - at < failingMs) return undefined;
-    const told = this.#told.get(of) ?? '';
-    const todo = todoFor(told);
+    const reported = this.#reported.get(of) ?? '';
+    const todo = todoFor(reported);
     // Truncate the reason, so that the remedy fits after it.
-    const reason = told.slice(0, limits.networkErrorLengthMax / 2);
+    const reason = reported.slice(0, limits.networkErrorLengthMax / 2);
     return { of, reason: todo && !reason.includes(todo) ? `${reason} (${todo})` : reason };
   }
 
@@ -96,8 +96,8 @@ export class Problems {
   /** Logs a problem unless it is unchanged. `of` names the affected part: a network's ID, or a part of this machine. */
   report(of: string, error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error);
-    if (this.#told.get(of) === reason) return;
-    this.#told.set(of, reason);
+    if (this.#reported.get(of) === reason) return;
+    this.#reported.set(of, reason);
     const todo = todoFor(reason);
     this.#report('network_trouble', { of, reason, ...(todo !== undefined && { todo }) }, 'warn');
   }
@@ -112,6 +112,6 @@ export class Problems {
 
   resolve(of: string): void {
     this.#failedAt.delete(of);
-    if (this.#told.delete(of)) this.#report('network_mended', { of });
+    if (this.#reported.delete(of)) this.#report('network_mended', { of });
   }
 }

@@ -86,11 +86,11 @@ export class Traffic {
 
   /** Ends connections to these tasks after the next change of the rules. */
   cut({ dead, leaving }: Pick<Touched, 'dead' | 'leaving'>, overlay?: OverlayConfig): void {
-    const ofBoth = (address: string): readonly string[] => [
+    const withIpv6 = (address: string): readonly string[] => [
       address,
       ...(overlay === undefined ? [] : [ipv6Of(overlay, address) ?? []].flat()),
     ];
-    this.#cuts.note({ dead: [...dead].flatMap(ofBoth), leaving: [...leaving].flatMap(ofBoth) });
+    this.#cuts.note({ dead: [...dead].flatMap(withIpv6), leaving: [...leaving].flatMap(withIpv6) });
   }
 
   /** Loads natswarm's rules again if they were removed. Resolves with whether they were, also if an update has restored them since. */
@@ -131,7 +131,7 @@ export class Traffic {
   async #attempt(): Promise<boolean> {
     const { problems } = this.#options;
     try {
-      await this.#cuts.after(() => this.#update());
+      await this.#cuts.cutAfter(() => this.#update());
       problems.resolve('traffic');
       return true;
     } catch (error) {
@@ -182,17 +182,17 @@ export class Traffic {
   /** Updates the peers of all networks in one batch. A batch stops at its first error, so after one, each network gets its own. */
   async #updatePeers(): Promise<void> {
     const { presences, machine, problems } = this.#options;
-    const here = [...presences.values()].filter(({ device }) => device !== undefined);
-    const read = () => (here.every(({ isKnown }) => isKnown) ? undefined : machine.peers());
+    const ready = [...presences.values()].filter(({ device }) => device !== undefined);
+    const read = () => (ready.every(({ isKnown }) => isKnown) ? undefined : machine.peers());
     if (this.#withWrongPeers.size === 0) {
       const present = await read();
-      const [all] = await Promise.allSettled([this.#sendPeers(here, present)]);
+      const [all] = await Promise.allSettled([this.#sendPeers(ready, present)]);
       if (all.status === 'fulfilled') return;
     }
     const found = await read();
-    for (const presence of new Set([...here, ...this.#withWrongPeers]))
+    for (const presence of new Set([...ready, ...this.#withWrongPeers]))
       try {
-        if (here.includes(presence)) await this.#sendPeers([presence], found);
+        if (ready.includes(presence)) await this.#sendPeers([presence], found);
         this.#forgetFailure(presence);
       } catch (error) {
         this.#withWrongPeers.add(presence);
@@ -206,9 +206,9 @@ export class Traffic {
   ): Promise<void> {
     const { names, machine } = this.#options;
     const lines = { ip: [] as string[], bridge: [] as string[] };
-    const told = presences.map((presence) => {
+    const confirmations = presences.map((presence) => {
       const device = names.vxlan(presence.id);
-      const { changes, done } = presence.news(found?.get(device));
+      const { changes, done } = presence.takePeerChanges(found?.get(device));
       addLines(lines, device, changes);
       return done;
     });
@@ -216,7 +216,7 @@ export class Traffic {
     // both must have ended before the peers are read again
     await Promise.allSettled(batches);
     await Promise.all(batches);
-    for (const done of told) done();
+    for (const done of confirmations) done();
   }
 
   #forgetFailure(presence: Presence): void {
@@ -291,7 +291,7 @@ export class Traffic {
       return true;
     } catch (error) {
       if (!/not supported/.test(String(error))) throw error;
-      problems.report('clients', new Error(`${keepsNone}: ${(error as Error).message}`));
+      problems.report('clients', new Error(`${clientAddressProblem}: ${(error as Error).message}`));
       return false;
     }
   }
@@ -308,7 +308,8 @@ const localBridge = (name: string): Entries[number] => [`ip local_bridges "${nam
 const closedPort = (key: string): Entries =>
   ['ip', 'ip6'].map((family) => [`${family} closed ${key.replace('/', ' . ')}`, '']);
 
-const keepsNone = 'published ports show tasks the address of a node instead of the client’s';
+const clientAddressProblem =
+  'published ports show tasks the address of a node instead of the client’s';
 
 function addLines(
   { ip, bridge }: { readonly ip: string[]; readonly bridge: string[] },

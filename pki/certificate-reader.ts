@@ -105,13 +105,13 @@ export const pinOfKey = (key: KeyObject): string =>
     .digest('hex');
 
 /** A cache of parsed certificates. Parsing costs more than verifying a signature, and a node reads the same few repeatedly. */
-const lastRead = new Map<string, Certificate>();
-const lastReadMax = 32;
+const parsedCache = new Map<string, Certificate>();
+const parsedCacheMax = 32;
 
 function readCertificateDer(der: Buffer): Certificate {
   const key = createHash('sha256').update(der).digest('base64');
-  const certificate = lastRead.get(key) ?? parseCertificate(der);
-  setNewest(lastRead, key, certificate, lastReadMax);
+  const certificate = parsedCache.get(key) ?? parseCertificate(der);
+  setNewest(parsedCache, key, certificate, parsedCacheMax);
   return certificate;
 }
 

@@ -4,7 +4,10 @@
  */
 
 import type { RootMaterial } from '../domain/managers/ca/ports.ts';
-import type { CaAnswer, CaQuestion } from '../domain/managers/ca/questions.ts';
+import type {
+  ExternalCaResponse,
+  ExternalCaRequest,
+} from '../domain/managers/ca/external-requests.ts';
 import type { Signing } from '../domain/managers/ca/signing.ts';
 import { type Certificate, readCertificate } from './certificate-reader.ts';
 import { PkiError } from './errors.ts';
@@ -78,10 +81,10 @@ function subjectOf(text: string): object {
 }
 
 /** Reads the certificate from CFSSL's response, unchecked. Throws `external-ca`. */
-export function certificateIn(answer: string): string {
+export function certificateIn(response: string): string {
   let read: unknown;
   try {
-    read = JSON.parse(answer);
+    read = JSON.parse(response);
   } catch (cause) {
     throw new PkiError('external-ca', 'the answer is not JSON', { cause });
   }
@@ -190,18 +193,18 @@ export async function signExternally(
 }
 
 /** Checks whether an external CA is reachable, or has one cross-sign a new root. Never rejects: a failure gives false or undefined. */
-export async function askExternalCa(
+export async function queryExternalCa(
   connect: CfsslConnect,
-  question: CaQuestion,
+  query: ExternalCaRequest,
   nowMs: () => number,
   report: CfsslReport = () => undefined,
-): Promise<CaAnswer> {
-  const { rootPem, urls } = question;
-  if (question.ask === 'answers') {
-    for (const url of urls) if (await isReached(connect, rootPem, url, report)) return true;
+): Promise<ExternalCaResponse> {
+  const { rootPem, urls } = query;
+  if (query.kind === 'reachable') {
+    for (const url of urls) if (await isReachable(connect, rootPem, url, report)) return true;
     return false;
   }
-  const { newRoot } = question;
+  const { newRoot } = query;
   try {
     const client = connect(rootPem);
     // each failure has been reported
@@ -213,7 +216,7 @@ export async function askExternalCa(
   }
 }
 
-async function isReached(
+async function isReachable(
   connect: CfsslConnect,
   rootPem: string,
   url: string,

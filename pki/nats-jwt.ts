@@ -73,19 +73,19 @@ export interface AuthResponseOptions {
   readonly request: Pick<AuthRequest, 'userKey' | 'serverId'>;
   readonly nowMs: number;
   /** The decision. The server logs the error; the client only learns of a violation. */
-  readonly answer: { readonly userJwt: string } | { readonly error: string };
+  readonly decision: { readonly userJwt: string } | { readonly error: string };
 }
 
 /** Signs the response to a callout as a JWT, to be published to its reply subject. Throws `bad-nkey`. */
 export function signAuthResponseJwt(options: AuthResponseOptions): string {
-  const { request, answer } = options;
+  const { request, decision } = options;
   requirePublic('user', request.userKey);
   requirePublic('server', request.serverId);
   return signClaims(options.issuer, options.nowMs, {
     aud: request.serverId,
     sub: request.userKey,
     nats: {
-      ...('userJwt' in answer ? { jwt: answer.userJwt } : { error: answer.error }),
+      ...('userJwt' in decision ? { jwt: decision.userJwt } : { error: decision.error }),
       type: 'authorization_response',
     },
   });

@@ -41,7 +41,7 @@ export function readUserRoot(certPem: string, keyPem: string, nowMs: number): Ro
   const certificates = orElse(undefined, () => readCertificates(certPem));
   if (certificates === undefined) return { ok: false, text: unreadable };
   const [root] = certificates;
-  const text = certificates.map((one) => refuseRoot(one, nowMs)).find((one) => one !== undefined);
+  const text = certificates.map((one) => rootProblem(one, nowMs)).find((one) => one !== undefined);
   if (text !== undefined) return { ok: false, text };
   if (root === undefined) return { ok: false, text: 'no valid root CA certificates found' };
   const key = keyPem === '' ? { ok: true as const, keyPem } : readKey(root, keyPem);
@@ -56,7 +56,7 @@ export function readUserRoot(certPem: string, keyPem: string, nowMs: number): Ro
 }
 
 /** Returns why a root is rejected, or undefined. Unlike in Go, it must be self-signed, because Node's TLS refuses other chains. */
-function refuseRoot(root: Certificate, nowMs: number): string | undefined {
+function rootProblem(root: Certificate, nowMs: number): string | undefined {
   const algorithm = algorithmOf(root);
   if (!accepted.has(algorithm))
     return `unsupported signature algorithm: ${otherNames.get(algorithm) ?? '0'}`;
@@ -65,7 +65,7 @@ function refuseRoot(root: Certificate, nowMs: number): string | undefined {
   const { x509 } = root;
   if (!x509.checkIssued(x509) || !x509.verify(x509.publicKey))
     return `${invalidRoot}: x509: certificate signed by unknown authority`;
-  return refuseKind(root);
+  return keyProblem(root);
 }
 
 const goTime = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
@@ -81,7 +81,7 @@ function algorithmOf({ x509 }: Certificate): string {
   return expectTag(oid, tags.oid).content.toString('hex');
 }
 
-function refuseKind({ x509 }: Certificate): string | undefined {
+function keyProblem({ x509 }: Certificate): string | undefined {
   const { publicKey } = x509;
   if (orElse(undefined, () => signatureScheme(publicKey)) !== undefined) return undefined;
   if (publicKey.asymmetricKeyType === 'rsa') return 'unsupported RSA key parameters';

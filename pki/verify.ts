@@ -76,7 +76,8 @@ export function verifyNodeCertificate(
   const certificate = orElse(undefined, () => readCertificate(pem));
   if (certificate === undefined) return { ok: false, reason: 'malformed' };
   const { nodeId, role, notAfterMs } = certificate;
-  const reason = refuse(certificate, clusterId, nowMs) ?? refuseIssuer(certificate, trusted, nowMs);
+  const reason =
+    fieldRefusal(certificate, clusterId, nowMs) ?? issuerRefusal(certificate, trusted, nowMs);
   if (reason !== undefined) return { ok: false, reason };
   if (role === undefined) return { ok: false, reason: 'unknown-role' };
   if (nodeId === undefined || !isIdentityName(nodeId)) return { ok: false, reason: 'bad-name' };
@@ -84,7 +85,11 @@ export function verifyNodeCertificate(
 }
 
 /** Checks the certificate's own fields; cheap, and before the signature. */
-function refuse(certificate: Certificate, clusterId: string, nowMs: number): Refusal | undefined {
+function fieldRefusal(
+  certificate: Certificate,
+  clusterId: string,
+  nowMs: number,
+): Refusal | undefined {
   if (certificate.clusterId !== clusterId) return 'wrong-cluster';
   if (nowMs < certificate.notBeforeMs) return 'not-yet-valid';
   if (nowMs > certificate.notAfterMs) return 'expired';
@@ -96,7 +101,7 @@ function refuse(certificate: Certificate, clusterId: string, nowMs: number): Ref
 }
 
 /** Returns undefined if a trusted root has signed the certificate, and otherwise why the closest candidate was rejected. */
-function refuseIssuer(
+function issuerRefusal(
   certificate: Certificate,
   trusted: TrustedRoots,
   nowMs: number,

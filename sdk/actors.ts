@@ -6,9 +6,9 @@ import { type ChildActor, type Incarnation, Registry } from '../supervisors/regi
 import { Supervisor } from '../supervisors/supervisor.ts';
 import { objectRestarts } from '../supervisors/trees.ts';
 import { SwarmError } from './errors.ts';
-import { KeptState } from './kept-state.ts';
+import { PersistedState } from './persisted-state.ts';
 import { Lease, type LeaseOptions } from './lease.ts';
-import { type ClientLink, noAnswer } from './link.ts';
+import { type ClientLink, noResponse } from './link.ts';
 import { type ActorEvent, type ActorView, subjectOf } from './remote-actor.ts';
 
 export interface RunOptions<T extends AnyActorLogic> extends LeaseOptions {
@@ -34,7 +34,7 @@ export interface RunOptions<T extends AnyActorLogic> extends LeaseOptions {
 }
 
 interface Run extends RunOptions<AnyActorLogic> {
-  readonly kept?: KeptState | undefined;
+  readonly kept?: PersistedState | undefined;
 }
 
 /** The valid names of actors. Each is one token of a subject, as are client names, apart from their dots. */
@@ -42,7 +42,7 @@ const actorName = /^[\w-]{1,63}$/;
 const rowsMax = 1_000;
 
 /** A registry that reports every snapshot of each actor instance, and its end. */
-class ToldRegistry extends Registry {
+class ObservedRegistry extends Registry {
   readonly #onChange: (address: string, actor: ChildActor) => void;
 
   constructor(onChange: (address: string, actor: ChildActor) => void) {
@@ -52,8 +52,8 @@ class ToldRegistry extends Registry {
 
   override set(address: string, actor: ChildActor, about: Incarnation): void {
     super.set(address, actor, about);
-    const tell = (): void => this.#onChange(address, actor);
-    (actor as unknown as AnyActorRef).subscribe({ next: tell, complete: tell, error: tell });
+    const notify = (): void => this.#onChange(address, actor);
+    (actor as unknown as AnyActorRef).subscribe({ next: notify, complete: notify, error: notify });
   }
 }
 
@@ -72,7 +72,7 @@ export class OwnActors {
   readonly #standbys = new Map<string, Standby>();
   /** The actors whose persisted state is being fetched. */
   readonly #beginning = new Set<string>();
-  readonly #registry = new ToldRegistry((name, actor) => this.#tell(name, actor));
+  readonly #registry = new ObservedRegistry((name, actor) => this.#publishState(name, actor));
   readonly #supervisor: Supervisor;
 
   /** @param program the client's name */
@@ -93,21 +93,21 @@ export class OwnActors {
         onRestart: (name, error) => this.#options.get(name)?.onFailure?.(error),
       },
     });
-    const answer = (verb: string, result: (name: string, body: unknown) => unknown): void =>
-      link.answer(subjectOf(program, '*', verb), (name, body) =>
-        this.#standbys.has(name) && !this.#options.has(name) ? noAnswer : result(name, body),
+    const serve = (verb: string, result: (name: string, body: unknown) => unknown): void =>
+      link.serve(subjectOf(program, '*', verb), (name, body) =>
+        this.#standbys.has(name) && !this.#options.has(name) ? noResponse : result(name, body),
       );
-    answer('send', (name, event) => this.#send(name, event));
-    answer('get', (name) => this.#view(name, this.#running(name)));
-    link.answer(subjectOf(program, 'tree'), () =>
-      this.#standbys.size > 0 && this.#options.size === 0 ? noAnswer : this.#tree(),
+    serve('send', (name, event) => this.#send(name, event));
+    serve('get', (name) => this.#view(name, this.#running(name)));
+    link.serve(subjectOf(program, 'tree'), () =>
+      this.#standbys.size > 0 && this.#options.size === 0 ? noResponse : this.#tree(),
     );
     link.subscribe(subjectOf(program, '*', 'started'), (message) =>
-      this.#noteTwin(message.subject.split('.')[4] ?? '', message.json()),
+      this.#warnOfDuplicate(message.subject.split('.')[4] ?? '', message.json()),
     );
     // Publish all states again, because messages were lost while the connection was down.
-    link.onReturn(() => {
-      for (const [name, actor] of this.#supervisor.list()) this.#tell(name, actor);
+    link.onReconnect(() => {
+      for (const [name, actor] of this.#supervisor.list()) this.#publishState(name, actor);
     });
   }
 
@@ -130,7 +130,7 @@ export class OwnActors {
     try {
       // an actor that has ended by itself may have a final state
       await this.#options.get(name)?.kept?.end();
-      const kept = run.keep && (await KeptState.load(this.#link, name, run.onFailure));
+      const kept = run.keep && (await PersistedState.load(this.#link, name, run.onFailure));
       this.#start(name, logic, { ...run, kept });
     } finally {
       this.#beginning.delete(name);
@@ -197,7 +197,9 @@ export class OwnActors {
       const fence = { holder: lease.holder, signal };
       const isDue = (): boolean => isHeld() && !scope.aborted;
       const kept = await this.#link.withLeader(async () =>
-        run.keep && isDue() ? KeptState.load(this.#link, name, run.onFailure, fence) : undefined,
+        run.keep && isDue()
+          ? PersistedState.load(this.#link, name, run.onFailure, fence)
+          : undefined,
       );
       if (!isDue()) continue;
       this.#start(name, logic, { ...run, kept });
@@ -220,7 +222,10 @@ export class OwnActors {
    * Handles another copy's announcement of an actor, and warns if it also runs here. Two standbys that take the lease in turn are no
    * duplicates.
    */
-  #noteTwin(name: string, { copy, standby, isReply }: Readonly<Record<string, unknown>>): void {
+  #warnOfDuplicate(
+    name: string,
+    { copy, standby, isReply }: Readonly<Record<string, unknown>>,
+  ): void {
     if (copy === this.#copy || !this.#supervisor.has(name)) return;
     if (standby === true && this.#standbys.has(name)) return;
     this.#link.warn(
@@ -256,7 +261,7 @@ export class OwnActors {
    * Persists and publishes an actor's state. If `keep` or `show` throws or does not return JSON, `onFailure` is called: the program has to
    * fix that.
    */
-  #tell(name: string, actor: ChildActor): void {
+  #publishState(name: string, actor: ChildActor): void {
     try {
       const snapshot = actor.getSnapshot();
       const { keep, kept } = this.#options.get(name) ?? {};

@@ -123,7 +123,7 @@ export class Consumer {
   }
 
   async #pull(signal: AbortSignal): Promise<Page> {
-    return (await this.#ask('pull', { waitMs: pullWaitMs }, signal)) as Page;
+    return (await this.#request('pull', { waitMs: pullWaitMs }, signal)) as Page;
   }
 
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
@@ -159,7 +159,7 @@ export class Consumer {
         );
         await this.#acknowledge(signal);
         const report = { event: event.id, error: text.slice(0, limits.clientEventTextMax) || '-' };
-        await this.#ask('fail', report, signal);
+        await this.#request('fail', report, signal);
         await pause(clock, waitMs, signal);
       }
     return false;
@@ -167,14 +167,14 @@ export class Consumer {
 
   async #acknowledge(signal: AbortSignal): Promise<void> {
     if (this.#unacknowledged === undefined) return;
-    await this.#ask('ack', { event: this.#unacknowledged }, signal);
+    await this.#request('ack', { event: this.#unacknowledged }, signal);
     this.#unacknowledged = undefined;
   }
 
-  async #ask(verb: string, fields: object, signal: AbortSignal): Promise<unknown> {
+  async #request(verb: string, fields: object, signal: AbortSignal): Promise<unknown> {
     const link = this.#link;
     const body = { id: this.#name, holder: this.#lease.holder, ...fields };
-    const ask = () => link.request(`consumer.${verb}`, body);
-    return (await link.withLeader(() => link.again(ask, signal), signal)).result;
+    const send = () => link.request(`consumer.${verb}`, body);
+    return (await link.withLeader(() => link.retry(send, signal), signal)).result;
   }
 }

@@ -33,7 +33,7 @@ export class SwarmError extends Error {
 }
 
 /** Reports whether the same request may succeed later without intervention. */
-export const isPassing = (error: unknown): boolean =>
+export const isTransient = (error: unknown): boolean =>
   error instanceof SwarmError && (error.code === 'Unavailable' || error.reason === 'too-fast');
 
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>

@@ -13,7 +13,7 @@ export interface PushOptions extends CallOptions {
   readonly onProgress?: (push: NodePush) => void;
 }
 
-const askEveryMs = 1_000;
+const pollIntervalMs = 1_000;
 /** How long a push waits for a node or a manager that restarts, ms. */
 const outageMs = 60_000;
 
@@ -40,7 +40,7 @@ export async function followPush(
     );
     return { states, mayRetry };
   };
-  for await (const { states, mayRetry } of poll(push, askEveryMs, signal)) {
+  for await (const { states, mayRetry } of poll(push, pollIntervalMs, signal)) {
     if (states === undefined) continue;
     if (!states.some(({ Temporary }) => Temporary)) healthyAt = systemClock.now();
     for (const state of states) {

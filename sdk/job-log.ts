@@ -49,13 +49,13 @@ export class JobLog {
   }
 
   async #readToEnd(signal: AbortSignal): Promise<boolean> {
-    for (let heardAt = systemClock.now(); systemClock.now() - heardAt < silenceMs;) {
+    for (let lastLineAt = systemClock.now(); systemClock.now() - lastLineAt < silenceMs;) {
       const page = await this.#readPage();
       if (page === undefined) return false;
       const { lines, isMore, omitted = [] } = page;
       const isInterrupted = omitted.some(({ reason }) => reason === 'no-answer');
       if (!isMore && !isInterrupted) return omitted.length === 0;
-      if (lines.length > 0) heardAt = systemClock.now();
+      if (lines.length > 0) lastLineAt = systemClock.now();
       else await pause(systemClock, retryMs, signal);
     }
     return false;

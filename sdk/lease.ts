@@ -38,7 +38,7 @@ export class Lease {
   #tenure: AbortController | undefined;
   #validUntil = 0;
   #expiry: number | undefined;
-  #isAnswered = false;
+  #hasResponse = false;
   #failure: unknown;
   /** When the current series of requests without a leader's response began. */
   #stalledSince: number | undefined;
@@ -65,7 +65,7 @@ export class Lease {
 
   /** Resolves with whether this copy is the holder, once a manager has responded. Rejects like `acquire`. */
   async decided(scope: AbortSignal): Promise<boolean> {
-    await this.#until(() => this.#isAnswered, scope);
+    await this.#until(() => this.#hasResponse, scope);
     return this.#isHeld();
   }
 
@@ -93,10 +93,10 @@ export class Lease {
     return this.#tenure !== undefined && this.#link.clock.now() < this.#validUntil;
   }
 
-  async #until(isSo: () => boolean, scope: AbortSignal): Promise<void> {
+  async #until(condition: () => boolean, scope: AbortSignal): Promise<void> {
     while (!scope.aborted) {
       if (this.#failure !== undefined) throw this.#failure;
-      if (isSo()) return;
+      if (condition()) return;
       await this.#changes.next(scope);
     }
   }
@@ -109,7 +109,7 @@ export class Lease {
       const sentAt = clock.now();
       const isHeld = await this.#hold();
       if (signal.aborted) return;
-      this.#isAnswered ||= isHeld !== undefined;
+      this.#hasResponse ||= isHeld !== undefined;
       // the leader counts from the request's arrival, so this copy gives up first
       if (isHeld === true) this.#extend(sentAt + leaseMs);
       if (isHeld === false) this.#lose();

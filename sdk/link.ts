@@ -5,7 +5,7 @@ import { type Clock, pause, systemClock } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import { inScope } from '../lib/scopes.ts';
 import { ConnectionMonitor, type ConnectionPorts, type ConnectionState } from './connection.ts';
-import { hasCode, isPassing, SwarmError } from './errors.ts';
+import { hasCode, isTransient, SwarmError } from './errors.ts';
 
 export interface ConnectOptions {
   /**
@@ -39,26 +39,26 @@ export interface BusAnswer {
 /** @internal */
 type Subscriber = (message: Msg) => void;
 
-interface Open {
+interface PendingRequest {
   readonly subject: string;
   /** Rejects the request, because no reply will come. */
   readonly fail: (error: Error) => void;
 }
 
 /** Requests to actors are forwarded by managers: the server changes their subject. */
-const actors = 'natswarm.v1.actor.';
-const asked = 'natswarm.v1.ask.';
+const actorPrefix = 'natswarm.v1.actor.';
+const forwardedPrefix = 'natswarm.v1.ask.';
 
 /** A logger that discards everything, because programs that use the SDK have no natswarm log. */
-export const untold = (): void => undefined;
+export const discardLog = (): void => undefined;
 
 const printWarning = (message: string): unknown =>
   globalThis.process?.stderr?.write(`natswarm: ${message}\n`);
 
 /** A handler returns this if another copy of the program is to respond. */
-export const noAnswer = Symbol('no answer');
+export const noResponse = Symbol('no answer');
 
-const answerMs = 15_000;
+const responseTimeoutMs = 15_000;
 const retryMs = 500;
 /** Limit for concurrent requests: managers refuse more than 64 of one client, which may have several connections. */
 const inFlightMax = 32;
@@ -98,9 +98,9 @@ export class ClientLink {
     string,
     { readonly on: Subscription; readonly by: Set<Subscriber> }
   >();
-  readonly #onReturn = new Set<() => void>();
+  readonly #reconnectListeners = new Set<() => void>();
   /** The requests that are waiting for a reply. */
-  readonly #open = new Set<Open>();
+  readonly #open = new Set<PendingRequest>();
   readonly #inFlight = new Queue(inFlightMax);
 
   /**
@@ -115,7 +115,7 @@ export class ClientLink {
     this.newHolder = options.newHolder ?? (() => crypto.randomUUID());
     this.monitor = new ConnectionMonitor({ ...options, clock: this.clock, warn: this.warn });
     this.onRefused((error) => this.#failAll(error));
-    background(this.#follow(), untold, 'connection_not_followed');
+    background(this.#follow(), discardLog, 'connection_not_followed');
   }
 
   async #follow(): Promise<void> {
@@ -128,7 +128,7 @@ export class ClientLink {
       if (type === 'disconnect') this.monitor.lost();
       if (type !== 'reconnect') continue;
       this.monitor.settle({ status: 'connected' });
-      for (const listener of this.#onReturn) listener();
+      for (const listener of this.#reconnectListeners) listener();
     }
     const cause = await this.#connection.closed();
     const error = cause && new SwarmError('Aborted', `the connection has ended: ${cause.message}`);
@@ -143,7 +143,7 @@ export class ClientLink {
   #refuse(error: Error): void {
     if (!(error instanceof errors.PermissionViolationError)) return;
     for (const { subject, fail } of this.#open)
-      if (subject.replace(actors, asked) === error.subject) fail(error);
+      if (subject.replace(actorPrefix, forwardedPrefix) === error.subject) fail(error);
   }
 
   /** Calls the listener when the connection closes permanently. Returns an unsubscribe function. */
@@ -165,7 +165,7 @@ export class ClientLink {
    * Sends a request to the managers without retrying. Rejects with a `SwarmError`; `Unavailable` means that no response arrived and the
    * outcome is unknown.
    */
-  ask(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
+  queueRequest(operation: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
     return this.#inFlight.run(() => this.request(operation, body), signal);
   }
 
@@ -178,17 +178,17 @@ export class ClientLink {
    * Sends a request to any subject that the client may publish to. It does not count towards `inFlightMax`, because a slow actor must not
    * delay requests to managers.
    */
-  async requestAt(subject: string, body: object, timeout = answerMs): Promise<BusAnswer> {
+  async requestAt(subject: string, body: object, timeout = responseTimeoutMs): Promise<BusAnswer> {
     const refusal = refusalIn(this.monitor.state);
     if (refusal !== undefined) throw refusal;
     const text = JSON.stringify(body);
-    let open: Open = { subject, fail: () => undefined };
+    let open: PendingRequest = { subject, fail: () => undefined };
     const failed = new Promise<never>((_, fail) => {
       open = { subject, fail };
     });
     this.#open.add(open);
-    const answered = this.#connection.request(subject, text, { timeout });
-    const reply = await Promise.race([answered, failed])
+    const response = this.#connection.request(subject, text, { timeout });
+    const reply = await Promise.race([response, failed])
       .then((message) => message.json<Reply>())
       .catch((error: unknown) => {
         throw asSwarmError(subject, error);
@@ -206,21 +206,21 @@ export class ClientLink {
    * Retries a request until a response arrives. Use it only for reads and requests with an idempotency key. Rejects if the signal aborts,
    * the connection closes or `timeoutMs` elapses.
    */
-  askAgain(
+  requestWithRetry(
     operation: string,
     body: object,
     signal?: AbortSignal,
-    patienceMs?: number,
+    timeoutMs?: number,
   ): Promise<BusAnswer> {
-    return this.again((scope) => this.ask(operation, body, scope), signal, patienceMs);
+    return this.retry((scope) => this.queueRequest(operation, body, scope), signal, timeoutMs);
   }
   /** Retries an arbitrary request, like `requestWithRetry`. */
-  async again(
+  async retry(
     request: (scope: AbortSignal) => Promise<BusAnswer>,
     signal: AbortSignal = never,
-    patienceMs = Number.POSITIVE_INFINITY,
+    timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
-    const end = this.clock.now() + patienceMs;
+    const end = this.clock.now() + timeoutMs;
     for (let mayBeApplied = false; ;) {
       signal.throwIfAborted();
       try {
@@ -230,7 +230,8 @@ export class ClientLink {
         if (mayBeApplied && error instanceof SwarmError && hasReason(error, 'no-leader'))
           throw new SwarmError(error.code, error.message, 'no-answer');
         mayBeApplied ||= hasCode(error, 'Unavailable');
-        if (!isPassing(error) || this.#connection.isClosed() || this.clock.now() > end) throw error;
+        if (!isTransient(error) || this.#connection.isClosed() || this.clock.now() > end)
+          throw error;
       }
       await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
     }
@@ -276,9 +277,9 @@ export class ClientLink {
   }
 
   /** Responds to requests at the subject with the result or the error of `handler`. `name` is the fifth token of the subject. */
-  answer(subject: string, answerer: (name: string, body: unknown) => unknown): void {
+  serve(subject: string, handler: (name: string, body: unknown) => unknown): void {
     const callback = (error: Error | null, message: Msg): void => {
-      const reply = error === null ? replyOf(message, answerer) : undefined;
+      const reply = error === null ? replyOf(message, handler) : undefined;
       if (reply !== undefined) message.respond(reply);
     };
     this.#connection.subscribe(subject, { callback });
@@ -294,9 +295,9 @@ export class ClientLink {
   }
 
   /** Calls the listener after each reconnect. Returns an unsubscribe function. */
-  onReturn(listener: () => void): () => void {
-    this.#onReturn.add(listener);
-    return () => this.#onReturn.delete(listener);
+  onReconnect(listener: () => void): () => void {
+    this.#reconnectListeners.add(listener);
+    return () => this.#reconnectListeners.delete(listener);
   }
 
   close(): Promise<void> {
@@ -330,11 +331,11 @@ function asSwarmError(subject: string, error: unknown): SwarmError {
 
 function replyOf(
   message: Msg,
-  answerer: (name: string, body: unknown) => unknown,
+  handler: (name: string, body: unknown) => unknown,
 ): string | undefined {
   try {
-    const result = answerer(message.subject.split('.')[4] ?? '', bodyOf(message));
-    return result === noAnswer ? undefined : JSON.stringify({ ok: true, result });
+    const result = handler(message.subject.split('.')[4] ?? '', bodyOf(message));
+    return result === noResponse ? undefined : JSON.stringify({ ok: true, result });
   } catch (error) {
     const code = error instanceof SwarmError ? error.code : 'Unknown';
     const text = error instanceof Error ? error.message : String(error);

@@ -14,7 +14,7 @@ import {
   setup,
   waitFor,
 } from 'xstate';
-import { isUndecided } from '../domain/common/fault-reasons.ts';
+import { isOutcomeUnknown } from '../domain/common/fault-reasons.ts';
 import { didYouMean } from '../domain/common/nearest.ts';
 import { Queue } from '../lib/async.ts';
 import { hasCode, isOutage, SwarmError } from './errors.ts';
@@ -57,7 +57,13 @@ interface WithSwarm {
 }
 
 /** How the shared actor reads, commands and evaluates one kind of object. */
-export interface ObjectKind<Input, View, State extends string, Command extends EventObject, Asked> {
+export interface ObjectKind<
+  Input,
+  View,
+  State extends string,
+  Command extends EventObject,
+  Requested,
+> {
   readonly id: string;
   /** The actor's states, besides `unknown` and `gone`. */
   readonly states: readonly State[];
@@ -69,11 +75,11 @@ export interface ObjectKind<Input, View, State extends string, Command extends E
   send?(
     input: Input,
     command: Command,
-    asked: Asked | undefined,
+    requested: Requested | undefined,
     signal: AbortSignal,
-  ): Promise<Asked>;
+  ): Promise<Requested>;
   /** Reports whether the object still has what was requested. It is false if another client has overwritten it. */
-  isIntact?(input: Input, asked: Asked, signal: AbortSignal): Promise<boolean>;
+  isIntact?(input: Input, requested: Requested, signal: AbortSignal): Promise<boolean>;
   stateOf(view: View): State;
   /**
    * Returns the outcome that a view shows.
@@ -116,30 +122,30 @@ export type Report =
   | { readonly type: 'disconnected'; readonly error: SwarmError };
 
 /** What a persisted snapshot keeps of a driver. */
-interface DriverState<Command, Asked> {
+interface DriverState<Command, Requested> {
   /** The number of commands that have no response yet. */
   open: number;
   applied?: Command;
-  asked?: Asked | undefined;
+  asked?: Requested | undefined;
   /** The outcome so far. It is reported only when no command is open. */
   outcome: Outcome;
 }
 
 /** Reads an object after each of its changes, and sends commands in order. */
-class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, Asked> {
-  readonly #kind: ObjectKind<Input, View, string, Command, Asked>;
+class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, Requested> {
+  readonly #kind: ObjectKind<Input, View, string, Command, Requested>;
   readonly #input: Input;
   readonly #sendBack: (report: Report) => void;
   readonly #end = new AbortController();
   /** Reads take turns with commands, so no view predates a command that was applied. */
   readonly #turns = new Queue();
-  readonly #state: DriverState<Command, Asked>;
+  readonly #state: DriverState<Command, Requested>;
   #poll: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
-    kind: ObjectKind<Input, View, string, Command, Asked>,
+    kind: ObjectKind<Input, View, string, Command, Requested>,
     input: Input,
-    state: DriverState<Command, Asked>,
+    state: DriverState<Command, Requested>,
     sendBack: (report: Report) => void,
   ) {
     this.#kind = kind;
@@ -177,7 +183,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
         if (mustCheck) await this.#read();
         await this.#send(command);
       } catch (error) {
-        const isUnknown = hasCode(error, 'Unavailable') || isUndecided(error);
+        const isUnknown = hasCode(error, 'Unavailable') || isOutcomeUnknown(error);
         this.fail(error, isUnknown ? 'unknown' : 'refused');
         if (isOutage(error)) outage = error;
       } finally {
@@ -244,11 +250,11 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
     const outcome = this.#kind.outcomeOf(view, this.#state.applied);
     if (outcome !== 'succeeded' || this.#state.outcome !== 'pending') return outcome;
     if (unprovenMs !== undefined) return 'pending';
-    const asked = this.#state.asked;
-    if (asked === undefined) return 'succeeded';
+    const requested = this.#state.asked;
+    if (requested === undefined) return 'succeeded';
     try {
       const isIntact = await this.#withLeader(async (signal) =>
-        this.#kind.isIntact?.(this.#input, asked, signal),
+        this.#kind.isIntact?.(this.#input, requested, signal),
       );
       return isIntact === false ? 'replaced' : 'succeeded';
     } catch (error) {
@@ -289,10 +295,10 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, A
 
 type Driver<C, A> = CallbackActorLogic<EventObject, WithSwarm & { state: DriverState<C, A> }>;
 
-function driverOf<Input extends WithSwarm, View, Command extends EventObject, Asked>(
-  kind: ObjectKind<Input, View, string, Command, Asked>,
-): Driver<Command, Asked> {
-  const driver: Driver<Command, Asked> = fromCallback(({ input, sendBack, receive }) => {
+function driverOf<Input extends WithSwarm, View, Command extends EventObject, Requested>(
+  kind: ObjectKind<Input, View, string, Command, Requested>,
+): Driver<Command, Requested> {
+  const driver: Driver<Command, Requested> = fromCallback(({ input, sendBack, receive }) => {
     const { state, ...given } = input;
     requireConnection(given.swarm);
     const own = new ObjectDriver(kind, given as Input, state, sendBack);
@@ -320,8 +326,10 @@ export function objectActor<
   View,
   State extends string,
   Command extends EventObject,
-  Asked = unknown,
->(kind: ObjectKind<Input, View, State, Command, Asked>): ObjectActor<Input, View, State, Command> {
+  Requested = unknown,
+>(
+  kind: ObjectKind<Input, View, State, Command, Requested>,
+): ObjectActor<Input, View, State, Command> {
   const commands = Object.entries<State | undefined>(kind.commands).map(([type, state]) => [
     type,
     { ...(state && { target: `.${state}` }), actions: ['begin', forwardTo(kind.id)] },

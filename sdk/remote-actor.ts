@@ -45,18 +45,18 @@ export class RemoteActor {
 
   #request(verb: string, body: object, signal?: AbortSignal): Promise<BusAnswer> {
     signal?.throwIfAborted();
-    const answer = this.#link.requestAt(this.#subject(verb), body);
-    return signal === undefined ? answer : within(signal, answer);
+    const response = this.#link.requestAt(this.#subject(verb), body);
+    return signal === undefined ? response : within(signal, response);
   }
 
   /**
    * Requests the actor's view, with retries. Returns undefined if an actor that was seen before is not running.
    * @param isKnown it ran before, so its end was reported
    */
-  async #ask(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
-    const ask = () => this.#link.requestAt(this.#subject('get'), {});
+  async #fetchView(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
+    const send = () => this.#link.requestAt(this.#subject('get'), {});
     try {
-      return (await this.#link.again(ask, signal)).result as ActorView;
+      return (await this.#link.retry(send, signal)).result as ActorView;
     } catch (error) {
       if (isKnown && error instanceof SwarmError && error.code === 'NotFound') return undefined;
       throw error;
@@ -67,7 +67,7 @@ export class RemoteActor {
   async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
     let next: ActorView | undefined;
     /** Whether the state has to be requested, because published messages may have been lost. */
-    let mustAsk = true;
+    let mustFetch = true;
     let last: ActorView | undefined;
     let isOver = signal?.aborted === true;
     let wake = (): void => undefined;
@@ -75,8 +75,8 @@ export class RemoteActor {
       isOver = true;
       wake();
     };
-    const askAgain = (): void => {
-      mustAsk = true;
+    const refetch = (): void => {
+      mustFetch = true;
       wake();
     };
     signal?.addEventListener('abort', end, { once: true });
@@ -85,26 +85,26 @@ export class RemoteActor {
         next = message.json();
         wake();
       }),
-      this.#link.onReturn(askAgain),
+      this.#link.onReconnect(refetch),
       // the request then fails with the cause
-      this.#link.onRefused(askAgain),
+      this.#link.onRefused(refetch),
       this.#link.onClose(end),
     ];
     try {
       while (!isOver) {
-        if (mustAsk) {
-          mustAsk = false;
-          const heard = next;
+        if (mustFetch) {
+          mustFetch = false;
+          const published = next;
           next = undefined;
-          const answer = await this.#ask(last !== undefined, signal);
+          const response = await this.#fetchView(last !== undefined, signal);
           // Without a response, an actor that was active has ended meanwhile, and its last state was lost.
-          const isEnded = (heard ?? last)?.status === 'active';
-          next ??= answer ?? (isEnded ? { status: 'stopped' } : heard);
+          const isEnded = (published ?? last)?.status === 'active';
+          next ??= response ?? (isEnded ? { status: 'stopped' } : published);
         }
         const view = next;
         next = undefined;
         if (view !== undefined) yield (last = view);
-        else if (!mustAsk && !isOver) await new Promise<void>((resolve) => (wake = resolve));
+        else if (!mustFetch && !isOver) await new Promise<void>((resolve) => (wake = resolve));
       }
     } finally {
       signal?.removeEventListener('abort', end);

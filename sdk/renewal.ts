@@ -2,7 +2,7 @@ import { errorText } from '../domain/common/errors.ts';
 import { backoffMs } from '../lib/async.ts';
 import { pause, systemClock } from '../lib/clock.ts';
 import { SwarmError } from './errors.ts';
-import { requestFor } from './key.ts';
+import { signingRequestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
 
 /** The certificates and addresses that a client needs to connect. */
@@ -24,9 +24,9 @@ export interface ClientCertificate {
   readonly takeServers?: (servers: readonly string[]) => void;
 }
 
-const lookEveryMs = 30_000;
+const checkIntervalMs = 30_000;
 /** A rotation of the root waits a minute for clients, so a failed attempt is repeated soon. */
-const retry = { firstMs: 2_000, maxMs: lookEveryMs } as const;
+const retry = { firstMs: 2_000, maxMs: checkIntervalMs } as const;
 
 /**
  * Checks after each connection, and twice a minute, whether the managers have changed and whether the client needs a new certificate.
@@ -39,7 +39,7 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
     end.abort();
     wake.abort();
   });
-  link.onReturn(() => wake.abort());
+  link.onReconnect(() => wake.abort());
   let failures = 0;
   let hasWarned = false;
   while (!end.signal.aborted) {
@@ -59,15 +59,15 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
     }
     // it may have been closed meanwhile
     if (end.signal.aborted) return;
-    const waitMs = failures === 0 ? lookEveryMs : backoffMs(retry, failures);
+    const waitMs = failures === 0 ? checkIntervalMs : backoffMs(retry, failures);
     await pause(systemClock, waitMs, wake.signal);
   }
 }
 
 async function renewIfDue(link: ClientLink, holder: ClientCertificate): Promise<void> {
-  const { Roots, Servers } = (await link.ask('client.renew', {})).result as Grant;
+  const { Roots, Servers } = (await link.queueRequest('client.renew', {})).result as Grant;
   holder.takeServers?.(Servers);
   if (!holder.isDue(Roots)) return;
-  const request = await requestFor(holder.key());
-  holder.take((await link.ask('client.renew', { request })).result as Grant);
+  const request = await signingRequestFor(holder.key());
+  holder.take((await link.queueRequest('client.renew', { request })).result as Grant);
 }

@@ -2,7 +2,7 @@ import type { ServiceReason } from '../domain/model/convergence.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
 import { ignoredFields } from '../domain/spec/ignored-fields.ts';
 import { serviceType } from '../domain/spec/service.ts';
-import { type AskedSpec, hasAsked, withPatch } from './asked-spec.ts';
+import { type RequestedSpec, hasRequestedChanges, withPatch } from './requested-spec.ts';
 import { isOutage, SwarmError } from './errors.ts';
 import { ifFound } from './follow-object.ts';
 import { type Outcome, objectActor } from './object-actor.ts';
@@ -64,17 +64,17 @@ async function specsOf(
 async function send(
   input: ServiceInput,
   event: ServiceEvent,
-  asked: AskedSpec | undefined,
+  requested: RequestedSpec | undefined,
   signal: AbortSignal,
-): Promise<AskedSpec> {
+): Promise<RequestedSpec> {
   const service = input.swarm.service(input.name);
   switch (event.type) {
     case 'scale':
       await service.scale(event.replicas);
-      return withPatch(asked, { Mode: { Replicated: { Replicas: event.replicas } } });
+      return withPatch(requested, { Mode: { Replicated: { Replicas: event.replicas } } });
     case 'patch':
       await patch(input, event.patch);
-      return withPatch(asked, event.patch);
+      return withPatch(requested, event.patch);
     case 'rollback': {
       const target = await specsOf(input, signal).then(
         ({ PreviousSpec }) => ({ restored: PreviousSpec }),
@@ -95,14 +95,14 @@ async function send(
 
 async function isIntact(
   input: ServiceInput,
-  asked: AskedSpec,
+  requested: RequestedSpec,
   signal: AbortSignal,
 ): Promise<boolean> {
   const idOf = async (id: string): Promise<string> => {
-    const answer = await ifFound(input.swarm.askUntil('network.get', { id }, signal));
-    return (answer?.result as { readonly Id: string } | undefined)?.Id ?? id;
+    const response = await ifFound(input.swarm.askUntil('network.get', { id }, signal));
+    return (response?.result as { readonly Id: string } | undefined)?.Id ?? id;
   };
-  return hasAsked((await specsOf(input, signal)).Spec, asked, idOf);
+  return hasRequestedChanges((await specsOf(input, signal)).Spec, requested, idOf);
 }
 
 /**
@@ -115,7 +115,7 @@ export const serviceActor = objectActor<
   ServiceView,
   ServiceState,
   ServiceEvent,
-  AskedSpec
+  RequestedSpec
 >({
   id: 'service',
   states: ['converging', 'converged', 'stopped'],

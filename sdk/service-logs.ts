@@ -17,7 +17,7 @@ export interface LogOptions {
 
 type Page = ResponseOf<'service.logs'>;
 
-const lookEveryMs = 1_000;
+const pollIntervalMs = 1_000;
 /** How many consecutive requests may return no lines of a partly read log. */
 const stallsMax = 3;
 
@@ -34,13 +34,15 @@ export async function* readServiceLogs(
   let stalls = 0;
   let isBehind = false;
   const read = async (): Promise<Page | undefined> => {
-    const asked = { id, tail, since: since?.toISOString(), places, marks };
-    const answer = await swarm.askUntil('service.logs', asked, signal).catch((error: unknown) => {
-      if (signal?.aborted !== true) throw error;
-    });
-    return answer?.result as Page | undefined;
+    const request = { id, tail, since: since?.toISOString(), places, marks };
+    const response = await swarm
+      .askUntil('service.logs', request, signal)
+      .catch((error: unknown) => {
+        if (signal?.aborted !== true) throw error;
+      });
+    return response?.result as Page | undefined;
   };
-  for await (const page of poll(read, () => (isBehind ? 0 : lookEveryMs), signal)) {
+  for await (const page of poll(read, () => (isBehind ? 0 : pollIntervalMs), signal)) {
     if (page === undefined) return;
     // A slow node's page ends at the manager's timeout, and the next one continues there.
     const { omitted = [] } = page;

@@ -29,8 +29,8 @@ type State = (typeof states)[number];
 
 async function isNodeDown(swarm: AnySwarm, id: string, signal: AbortSignal): Promise<boolean> {
   try {
-    const answer = await ifFound(swarm.askUntil('node.get', { id }, signal));
-    return answer === undefined || (answer.result as ApiNode).Status.State === 'down';
+    const response = await ifFound(swarm.askUntil('node.get', { id }, signal));
+    return response === undefined || (response.result as ApiNode).Status.State === 'down';
   } catch (error) {
     if (hasCode(error, 'PermissionDenied')) return false;
     throw error;

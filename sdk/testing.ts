@@ -184,11 +184,11 @@ export class TestSwarm {
     return this.#manager.view().node(id)?.status.state;
   }
 
-  async #until(what: string, isSo: () => boolean): Promise<void> {
+  async #until(what: string, condition: () => boolean): Promise<void> {
     const end = systemClock.now() + timeoutMs;
     for (; ; await pause(systemClock, pollMs, this.#closed.signal)) {
       this.#requireOpen();
-      if (isSo()) return;
+      if (condition()) return;
       if (systemClock.now() > end)
         throw new SwarmError('DeadlineExceeded', `timed out waiting until ${what}`);
     }

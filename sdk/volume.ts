@@ -5,7 +5,7 @@ import {
   type VolumeSnapshot,
 } from '../domain/interface/operations/local-volume.ts';
 import type { BusOperation, RequestOf, ResponseOf } from '../domain/interface/operations/mod.ts';
-import { volumeMeant } from '../domain/orchestration/volume-placement/directories.ts';
+import { recordNameOf } from '../domain/orchestration/volume-placement/directories.ts';
 import { callOf, type OptionsOf, poll, type Requester } from './requester.ts';
 import type { CallOptions } from './types.ts';
 
@@ -78,7 +78,7 @@ export class Volume {
     options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
     const { ID } = await this.#call('volume.adopt', { ...options, id: this.name, node });
-    if (ID !== volumeMeant(this.name)) await this.#follow(ID, options);
+    if (ID !== recordNameOf(this.name)) await this.#follow(ID, options);
   }
 
   async release(options: OptionsOf<'volume.release'> = {}): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Archive, ArchivePage } from '../bus/ports.ts';
 import {
-  isBehind,
+  isAfter,
   isKnownFrom,
   type PlacedChange,
   type RecordPlace,
@@ -42,7 +42,7 @@ export class MemoryArchive<T extends PlacedChange> implements Archive<T> {
     if (!isKnownFrom(this.#from, from))
       return { items: [], next: { after: this.#from }, isWhole: false };
     if (isKnownFrom(this.#upTo, from)) return undefined;
-    const later = this.#items.filter((item) => isBehind(item, from));
+    const later = this.#items.filter((item) => isAfter(item, from));
     const last = later.length > max ? later[max - 1] : undefined;
     const next = last === undefined ? { after: this.#upTo } : recordPlaceOf(last);
     return { items: later.slice(0, max), next, isWhole: true };

@@ -2,7 +2,7 @@ import { errors, type Msg, type NatsConnection, type Status } from '@nats-io/nat
 import { subjectsOf } from '../api/clients/subjects.ts';
 import { type Bus, BusError, type BusMessage } from '../bus/ports.ts';
 import { subjects } from '../bus/subjects.ts';
-import { mayReachActors } from '../domain/interface/clients/rights.ts';
+import { mayReachActors } from '../domain/interface/clients/permissions.ts';
 import type { Client } from '../domain/model/client.ts';
 import { plainFields } from '../domain/common/same-data.ts';
 import { matches } from './network.ts';
@@ -80,7 +80,7 @@ function messageOf({ subject, body, reply }: BusMessage): Msg {
     subject,
     headers: new Map(Object.entries(headers ?? {})),
     json: (): unknown => JSON.parse(text),
-    respond: (answer: string): void => reply?.(JSON.parse(answer)),
+    respond: (response: string): void => reply?.(JSON.parse(response)),
   };
   return message as unknown as Msg;
 }

@@ -27,7 +27,7 @@ export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
   const closing = new AbortController();
   const api: Partial<Deps> = {
     swarm: swarmOf(front),
-    engine: partly<Deps['engine']>({
+    engine: withUnimplemented<Deps['engine']>({
       // services may use the swarm's networks only
       json: async (path) => (path === '/networks' ? [] : unsupported()),
     }),
@@ -60,7 +60,7 @@ export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
 }
 
 const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): LocalSwarm =>
-  partly<LocalSwarm>({
+  withUnimplemented<LocalSwarm>({
     local: () => ({
       state: 'active',
       nodeId,
@@ -81,7 +81,7 @@ const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): L
     // no path is blocked
     probeTunnel: async () => ({ unreachable: [] }),
     // all images come from a registry
-    imagesMeant: async () => ({ images: [], silent: [] }),
+    resolveLocalImages: async () => ({ images: [], silent: [] }),
     images: async (ids) => ids.map((id) => ({ nodeId: id, images: [], left: 0 })),
   });
 
@@ -93,5 +93,5 @@ function unsupported(): never {
 }
 
 /** Completes a partial implementation: every missing method throws `Unimplemented`. */
-const partly = <T extends object>(given: Partial<T>): T =>
+const withUnimplemented = <T extends object>(given: Partial<T>): T =>
   new Proxy(given, { get: (_, name) => given[name as keyof T] ?? unsupported }) as T;

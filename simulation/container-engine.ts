@@ -64,7 +64,7 @@ export const killed = 137;
 const stopGraceMsDefault = 10_000;
 const dynamicPortMin = 32_768;
 
-const away = (): EngineError => new EngineError('the engine is unavailable', true);
+const unavailableError = (): EngineError => new EngineError('the engine is unavailable', true);
 
 /** A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent. */
 export class SimulatedEngine {
@@ -118,7 +118,7 @@ export class SimulatedEngine {
     this.comebacks += 1;
     const held = [...this.#held];
     this.#held.clear();
-    for (const goOn of held) goOn();
+    for (const resumeCall of held) resumeCall();
     if (this.#isUp) this.#wakeAll();
   }
 
@@ -224,23 +224,23 @@ export class SimulatedEngine {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       if (scope?.aborted === true) return reject(abortedError());
-      if (!this.#isUp) return reject(away());
+      if (!this.#isUp) return reject(unavailableError());
       const abort = (): void => reject(abortedError());
       scope?.addEventListener('abort', abort, { once: true });
-      const answer = (): void => {
+      const respond = (): void => {
         if (this.#hangs) {
-          this.#held.add(answer);
+          this.#held.add(respond);
           return;
         }
         scope?.removeEventListener('abort', abort);
         const wasCut = !this.#isUp;
-        if (wasCut && this.#options.random() < 0.5) return reject(away());
+        if (wasCut && this.#options.random() < 0.5) return reject(unavailableError());
         const result = this.interfere(operation, taskId) ?? act();
-        if (wasCut) reject(away());
+        if (wasCut) reject(unavailableError());
         else if (result instanceof EngineError) reject(result);
         else resolve(result);
       };
-      this.#after(this.#latency(operation), answer);
+      this.#after(this.#latency(operation), respond);
     });
   }
 

@@ -56,7 +56,7 @@ class SimulatedExecutor implements Executor {
     const engine = this.#engine;
     return {
       refresh: async () => false,
-      isHere: (scope) => engine.call('look', '', scope, () => !engine.missingImages.has(image)),
+      isPresent: (scope) => engine.call('look', '', scope, () => !engine.missingImages.has(image)),
       fetch: async () => 'not found',
       bytes: () => 0,
     };
@@ -116,7 +116,7 @@ class SimulatedController implements Controller {
   /** A create or start that may still be in progress. As in the real controller, stop, kill and remove wait for it. */
   #pending: Promise<unknown> = Promise.resolve();
   /** Whether the container was stopped for being unhealthy. */
-  #isSick = false;
+  #wasUnhealthy = false;
 
   constructor(engine: SimulatedEngine, task: Task, hooks: ControllerHooks) {
     this.#engine = engine;
@@ -125,7 +125,7 @@ class SimulatedController implements Controller {
   }
 
   async find(scope: AbortSignal): Promise<FoundContainer> {
-    const container = await this.#look(scope);
+    const container = await this.#inspect(scope);
     if (container === undefined) return { kind: 'absent' };
     if (container.state === 'running') return { kind: 'running', run: runOf(container) };
     return container.state === 'exited'
@@ -155,7 +155,7 @@ class SimulatedController implements Controller {
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    const container = await this.#look(scope);
+    const container = await this.#inspect(scope);
     if (container === undefined) throw this.#absent();
     if (container.state === 'created')
       await this.#exclusive('start', scope, () => this.#engine.startNow(container));
@@ -219,7 +219,7 @@ class SimulatedController implements Controller {
     return within(scope, work, abortedError);
   }
 
-  #look(scope: AbortSignal): Promise<Container | undefined> {
+  #inspect(scope: AbortSignal): Promise<Container | undefined> {
     return this.#engine.call('look', this.#task.id, scope, () => this.#engine.get(this.#task.id));
   }
 
@@ -232,12 +232,13 @@ class SimulatedController implements Controller {
       if (scope.aborted) throw abortedError();
       await this.#engine.ready(scope);
       const container = this.#engine.get(this.#task.id);
-      const answer = decide(container);
-      if (answer !== undefined || container === undefined) return answer as T;
-      const health = container.state === 'running' && !this.#isSick ? container.health : 'none';
+      const result = decide(container);
+      if (result !== undefined || container === undefined) return result as T;
+      const health =
+        container.state === 'running' && !this.#wasUnhealthy ? container.health : 'none';
       const isChecked = health === 'healthy' || health === 'unhealthy';
       if (isChecked && !tolerates(health === 'healthy')) {
-        this.#isSick = true;
+        this.#wasUnhealthy = true;
         await this.#hooks.stopping(this.#task, scope);
         this.#engine.stopNow(container);
       } else {
@@ -250,7 +251,7 @@ class SimulatedController implements Controller {
   #exitOf({ id, exitCode, outOfMemory }: Container): ContainerExit {
     const container = { id, pid: 0, exitCode };
     if (exitCode !== 0 && outOfMemory) return { container, reason: 'out of memory' };
-    return this.#isSick ? { container, reason: 'unhealthy container' } : { container };
+    return this.#wasUnhealthy ? { container, reason: 'unhealthy container' } : { container };
   }
 
   #absent(): EngineError {

@@ -10,7 +10,7 @@ export interface LogFaults {
   /** Requests that never arrive: nothing is written, and there is no response. */
   lostRequests: number;
   /** Responses that never arrive. An append is in the log all the same. */
-  lostAnswers: number;
+  lostResponses: number;
   /** Appends that are written but reported as refused, as has been seen with a stale stream leader. */
   falseRefusals: number;
   /** Records that the tail skips. */
@@ -20,7 +20,7 @@ export interface LogFaults {
 export const noFaults: LogFaults = {
   delayMs: [1, 1],
   lostRequests: 0,
-  lostAnswers: 0,
+  lostResponses: 0,
   falseRefusals: 0,
   lostTails: 0,
 };
@@ -92,10 +92,10 @@ export class SimLog {
   }
 
   purge(seq: number): void {
-    const kept = Math.min(seq, this.last) + 1;
-    if (kept <= this.#first) return;
-    this.#records = this.#records.slice(kept - this.#first);
-    this.#first = kept;
+    const firstRetained = Math.min(seq, this.last) + 1;
+    if (firstRetained <= this.#first) return;
+    this.#records = this.#records.slice(firstRetained - this.#first);
+    this.#first = firstRetained;
   }
 
   /** Silently replaces a record's bytes, as a failing disk does. */
@@ -169,22 +169,22 @@ export class SimLogClient implements StateLog {
   read(from: number, max: number): Promise<readonly LogRecord[]> {
     const { replicas } = this.#log;
     const here = (): boolean => replicas?.isUp(this.#server) !== false;
-    return this.#ask(() => {
+    return this.#request(() => {
       const end = replicas?.readEnd(this.#server) ?? Number.POSITIVE_INFINITY;
       return this.#log.slice(from, max).filter(({ seq }) => seq <= end);
     }, here);
   }
 
   confirm(seq: number): Promise<LogRecord | undefined> {
-    return this.#ask(() => this.#log.slice(seq, 1).find((record) => record.seq === seq));
+    return this.#request(() => this.#log.slice(seq, 1).find((record) => record.seq === seq));
   }
 
   bounds(): Promise<{ readonly first: number; readonly last: number }> {
-    return this.#ask(() => ({ first: this.#log.first, last: this.#log.last }));
+    return this.#request(() => ({ first: this.#log.first, last: this.#log.last }));
   }
 
   purge(seq: number): Promise<void> {
-    return this.#ask(() => this.#log.purge(seq));
+    return this.#request(() => this.#log.purge(seq));
   }
 
   tail(listener: (record: LogRecord) => void): Unsubscribe {
@@ -200,15 +200,15 @@ export class SimLogClient implements StateLog {
     }, this.#log.delay());
   }
 
-  #ask<T>(serve: () => T, arrives?: () => boolean): Promise<T> {
+  #request<T>(serve: () => T, arrives?: () => boolean): Promise<T> {
     return this.#exchange<{ value: T } | { cause: string }>(
       () => ({ value: serve() }),
       requestTimeoutMs,
       (cause) => ({ cause }),
       arrives,
-    ).then((answer) => {
-      if ('cause' in answer) throw new Error(answer.cause);
-      return answer.value;
+    ).then((response) => {
+      if ('cause' in response) throw new Error(response.cause);
+      return response.value;
     });
   }
 
@@ -236,10 +236,10 @@ export class SimLogClient implements StateLog {
       if (this.#log.draw(faults.lostRequests)) return;
       clock.setTimeout(() => {
         if (!arrives()) return;
-        const answer = serve();
-        if (this.#log.draw(faults.lostAnswers)) return;
+        const response = serve();
+        if (this.#log.draw(faults.lostResponses)) return;
         clock.setTimeout(() => {
-          if (this.#inFlight.has(lose) && arrives()) settle(answer);
+          if (this.#inFlight.has(lose) && arrives()) settle(response);
         }, this.#log.delay());
       }, this.#log.delay());
     });

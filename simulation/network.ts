@@ -1,5 +1,5 @@
 import { decodeBody } from '../bus/codec.ts';
-import { encodeAnswer, encodeMessage } from '../bus/message.ts';
+import { encodeResponse, encodeMessage } from '../bus/message.ts';
 import {
   type Bus,
   BusError,
@@ -109,10 +109,10 @@ export class SimNetwork {
           return;
         const message = { subject, body: decodeBody(data, 'msgpack') };
         const { owner } = target;
-        const answer = (answered: unknown): void => {
-          if (owner.isConnected() && !owner.isMute && this.#linked(owner, from)) reply?.(answered);
+        const respond = (response: unknown): void => {
+          if (owner.isConnected() && !owner.isMute && this.#linked(owner, from)) reply?.(response);
         };
-        target.handler(reply === undefined ? message : { ...message, reply: answer });
+        target.handler(reply === undefined ? message : { ...message, reply: respond });
       });
     return targets.length;
   }
@@ -226,7 +226,7 @@ export class SimBus implements Bus {
       };
       const timer = clock.setTimeout(() => fail(new BusError('timeout', subject)), timeoutMs);
       this.#waiting.add(fail);
-      const answered = (arrive: () => void): void =>
+      const sendBack = (arrive: () => void): void =>
         this.#network.carry(this, this, this.#network.clock.now(), () => {
           if (this.#waiting.has(fail)) arrive();
         });
@@ -237,18 +237,18 @@ export class SimBus implements Bus {
         if (fate === 'late') this.#network.clock.setTimeout(go, mishaps.lateMs(timeoutMs));
         else if (fate === undefined) go();
       };
-      const reply = (answer: unknown): void => {
-        const back = encodeAnswer(subject, answer, 'msgpack', () => undefined);
+      const reply = (response: unknown): void => {
+        const encoded = encodeResponse(subject, response, 'msgpack', () => undefined);
         pass('answer', () =>
-          answered(() => {
+          sendBack(() => {
             end();
-            resolve(decodeBody(back, 'msgpack'));
+            resolve(decodeBody(encoded, 'msgpack'));
           }),
         );
       };
       pass('request', () => {
         if (this.#connected && this.#network.route(this, subject, data, reply) === 0)
-          answered(() => fail(new BusError('no-responder', subject)));
+          sendBack(() => fail(new BusError('no-responder', subject)));
       });
     });
   }

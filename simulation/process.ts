@@ -18,21 +18,21 @@ export class SimProcess {
   readonly #deaths = new Set<() => void>();
   #alive = true;
   #frozenAt: number | undefined;
-  #clockStands = false;
+  #isClockSuspended = false;
   /** The total time for which its clock was suspended. */
-  #stoodMs = 0;
+  #suspendedMs = 0;
   /** The timers that became due while it was frozen, by ID. */
   readonly #held = new Map<number, () => void>();
   /** The events that arrived while it was frozen. Later ones queue after them until all have run. */
   readonly #queue: (() => void)[] = [];
   /** Maps the ID of a timer that a suspension has delayed to the ID of its replacement. */
-  readonly #again = new Map<number, number>();
+  readonly #rescheduled = new Map<number, number>();
 
   constructor(clock: VirtualClock, rate: Rate = { originMs: 0, speed: 1 }) {
     this.#world = clock;
     this.#rate = rate;
     this.clock = {
-      now: () => rate.originMs + (clock.now() - this.#stood()) * rate.speed,
+      now: () => rate.originMs + (clock.now() - this.#totalSuspendedMs()) * rate.speed,
       setTimeout: (fn, ms) => this.#setTimeout(fn, ms),
       clearTimeout: (id) => this.#clearTimeout(id),
     };
@@ -61,16 +61,16 @@ export class SimProcess {
   }
 
   /** Freezes the process, like SIGSTOP. With `suspendsClock`, its monotonic clock stops too, as on a suspended machine. */
-  freeze(clockStands: boolean): void {
+  freeze(suspendsClock: boolean): void {
     if (this.isFrozen) return;
     this.#frozenAt = this.#world.now();
-    this.#clockStands = clockStands;
+    this.#isClockSuspended = suspendsClock;
   }
 
   /** Resumes the process, like SIGCONT. The deferred timers and events run one after the other. */
   thaw(): void {
     if (!this.isFrozen) return;
-    this.#stoodMs = this.#stood();
+    this.#suspendedMs = this.#totalSuspendedMs();
     this.#frozenAt = undefined;
     for (const id of this.#held.keys())
       this.#world.setTimeout(() => {
@@ -78,17 +78,17 @@ export class SimProcess {
         this.#held.delete(id);
         run?.();
       }, 0);
-    this.#handOver();
+    this.#drainQueue();
   }
 
   /** Runs the queued events one at a time. Each stays in the queue while it runs, so that the events it causes queue after the rest. */
-  #handOver(): void {
+  #drainQueue(): void {
     if (this.#queue.length === 0) return;
     this.#world.setTimeout(() => {
       if (this.isFrozen) return;
       this.#queue[0]?.();
       this.#queue.shift();
-      this.#handOver();
+      this.#drainQueue();
     }, 0);
   }
 
@@ -119,26 +119,26 @@ export class SimProcess {
     };
     if (scope.aborted || !this.#alive) abort();
     scope.addEventListener('abort', abort, { once: true });
-    const live = this.onDeath(die);
-    const over = (): void => {
-      live();
+    const unregister = this.onDeath(die);
+    const cleanUp = (): void => {
+      unregister();
       scope.removeEventListener('abort', abort);
     };
-    const worked = work(end.signal);
-    worked.then(over, over);
-    return this.guard(worked);
+    const result = work(end.signal);
+    result.then(cleanUp, cleanUp);
+    return this.guard(result);
   }
 
-  #stood(): number {
-    const stands = this.#clockStands && this.#frozenAt !== undefined;
-    return this.#stoodMs + (stands ? this.#world.now() - (this.#frozenAt ?? 0) : 0);
+  #totalSuspendedMs(): number {
+    const isSuspended = this.#isClockSuspended && this.#frozenAt !== undefined;
+    return this.#suspendedMs + (isSuspended ? this.#world.now() - (this.#frozenAt ?? 0) : 0);
   }
 
   /** Sets a timer. As in Node, the delay is rounded down to whole milliseconds, so timers may fire slightly early. */
   #setTimeout(fn: () => void, ms: number): number {
-    const stood = this.#stoodMs;
+    const suspendedMs = this.#suspendedMs;
     const id: number = this.#world.setTimeout(
-      () => this.#fire(id, stood, fn),
+      () => this.#fire(id, suspendedMs, fn),
       Math.max(1, Math.trunc(ms)) / this.#rate.speed,
     );
     return id;
@@ -149,29 +149,29 @@ export class SimProcess {
    * @param suspendedMs the clock's total suspended time when the timer was set
    * @param dueAt when it would be due had the clock not stood still since
    */
-  #fire(id: number, stood: number, fn: () => void, dueAt = this.#world.now()): void {
+  #fire(id: number, suspendedMs: number, fn: () => void, dueAt = this.#world.now()): void {
     if (!this.#alive) return;
     if (this.isFrozen) {
-      this.#held.set(id, () => this.#fire(id, stood, fn, dueAt));
+      this.#held.set(id, () => this.#fire(id, suspendedMs, fn, dueAt));
       return;
     }
-    const missed = this.#stoodMs - stood;
+    const missed = this.#suspendedMs - suspendedMs;
     const leftMs = dueAt + missed - this.#world.now();
     if (leftMs <= 0) return fn();
-    const again = this.#world.setTimeout(() => {
-      this.#again.delete(id);
-      this.#fire(id, stood + missed, fn);
+    const replacement = this.#world.setTimeout(() => {
+      this.#rescheduled.delete(id);
+      this.#fire(id, suspendedMs + missed, fn);
     }, leftMs);
-    this.#again.set(id, again);
+    this.#rescheduled.set(id, replacement);
   }
 
   #clearTimeout(id: number | undefined): void {
     if (id === undefined) return;
     this.#world.clearTimeout(id);
     if (this.#held.size > 0) this.#held.delete(id);
-    const again = this.#again.get(id);
-    if (again === undefined) return;
-    this.#world.clearTimeout(again);
-    this.#again.delete(id);
+    const replacement = this.#rescheduled.get(id);
+    if (replacement === undefined) return;
+    this.#world.clearTimeout(replacement);
+    this.#rescheduled.delete(id);
   }
 }

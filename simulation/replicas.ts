@@ -26,7 +26,7 @@ export class Replicas {
     this.#last = last;
     this.#ends = new Map(servers.ids.map((id) => [id, last]));
     this.#leader = servers.ids[0];
-    servers.onChange(() => this.#look());
+    servers.onChange(() => this.#checkLeader());
   }
 
   /** Reports whether requests from this server's clients reach the log's leader. */
@@ -68,7 +68,7 @@ export class Replicas {
     }, this.#random() * lagMs);
   }
 
-  #look(): void {
+  #checkLeader(): void {
     if (this.#leader !== undefined && this.#servers.hasMajority(this.#leader))
       for (const id of this.#servers.ids) this.#catchUp(id);
     else {
@@ -86,12 +86,12 @@ export class Replicas {
       () => {
         this.#electing = false;
         if (this.#leader !== undefined) return;
-        const able = this.#servers.ids.filter(
+        const candidates = this.#servers.ids.filter(
           (id) => this.#servers.hasMajority(id) && this.#ends.get(id) === this.#last,
         );
-        this.#leader = able[Math.floor(this.#random() * able.length)];
+        this.#leader = candidates[Math.floor(this.#random() * candidates.length)];
         // Without a majority, the next change of the servers triggers a retry. With one, retry now: a lagging replica may still catch up.
-        if (this.#leader !== undefined) this.#look();
+        if (this.#leader !== undefined) this.#checkLeader();
         else if (this.#servers.ids.some((id) => this.#servers.hasMajority(id))) this.#elect();
       },
       min + this.#random() * (max - min),

@@ -36,24 +36,24 @@ export class Servers {
 
   /** Stops a server; the function that is returned starts it again. */
   stop(id: string): () => void {
-    return this.#trouble(this.#down, id);
+    return this.#addFault(this.#down, id);
   }
 
   /** Cuts the route between two servers. The returned function restores it. */
   cut(a: string, b: string): () => void {
-    return this.#trouble(this.#cuts, pairOf(a, b));
+    return this.#addFault(this.#cuts, pairOf(a, b));
   }
 
-  #trouble(troubles: Map<string, number>, key: string): () => void {
+  #addFault(faults: Map<string, number>, key: string): () => void {
     const add = (by: number): void => {
-      troubles.set(key, (troubles.get(key) ?? 0) + by);
+      faults.set(key, (faults.get(key) ?? 0) + by);
       for (const listener of this.#listeners) listener();
     };
     add(1);
-    let over = false;
+    let hasEnded = false;
     return () => {
-      if (!over) add(-1);
-      over = true;
+      if (!hasEnded) add(-1);
+      hasEnded = true;
     };
   }
 }

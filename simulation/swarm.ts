@@ -169,7 +169,7 @@ export class SimulatedSwarm {
     ] as const;
     for (const [verb, handler] of handlers)
       runtime.bus.subscribe(subjects.node(id, verb), (message) =>
-        background(handler.answer(message), runtime.report, 'request_not_answered'),
+        background(handler.handle(message), runtime.report, 'request_not_answered'),
       );
     new Agent({
       ...runtime,

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
-import { loser } from '../domain/common/fair-share.ts';
+import { connectionToClose } from '../domain/common/fair-share.ts';
 
 /**
  * Limits the connections of a server to `max`. When one more arrives, an idle one is closed: the oldest one of the address that has the
@@ -12,7 +12,8 @@ import { loser } from '../domain/common/fair-share.ts';
 export function boundConnections(
   server: Server,
   max: number,
-  whenHeard: (isHeard: (socket: Socket) => void) => void = (isHeard) => whenAsked(server, isHeard),
+  watchRequests: (onComplete: (socket: Socket) => void) => void = (onComplete) =>
+    watchHttpRequests(server, onComplete),
 ): () => void {
   /** Oldest first, by the peer's address and port: TLS and HTTP have other objects for the same connection. */
   const waiting = new Map<string, Waiting>();
@@ -27,24 +28,24 @@ export function boundConnections(
       if (waiting.get(key)?.socket === socket) waiting.delete(key);
     });
     if (open.size <= max) return;
-    const longest = loser(waiting.values()) ?? one;
+    const longest = connectionToClose(waiting.values()) ?? one;
     waiting.delete(longest.key);
     longest.socket.destroy();
   });
-  whenHeard((socket) => waiting.delete(peerOf(socket)));
+  watchRequests((socket) => waiting.delete(peerOf(socket)));
   return () => {
     for (const socket of open) socket.destroy();
   };
 }
 
 /** Calls `onComplete` whenever an HTTP server has received a request with its body. */
-function whenAsked(server: Server, isHeard: (socket: Socket) => void): void {
+function watchHttpRequests(server: Server, onComplete: (socket: Socket) => void): void {
   // a listener of its own would make the server accept upgrades
   if (server.listenerCount('upgrade') > 0)
-    server.prependListener('upgrade', (req: IncomingMessage) => isHeard(req.socket));
+    server.prependListener('upgrade', (req: IncomingMessage) => onComplete(req.socket));
   server.prependListener('request', (req: IncomingMessage) => {
-    if (req.method === 'GET') isHeard(req.socket);
-    else req.once('end', () => isHeard(req.socket));
+    if (req.method === 'GET') onComplete(req.socket);
+    else req.once('end', () => onComplete(req.socket));
   });
 }
 

@@ -88,7 +88,12 @@ export class Registry {
     const lines = [...this.#running].map(([address, running]) => this.#line(address, running));
     for (const [address, failures] of this.#failures)
       if (!this.#running.has(address))
-        lines.push({ address, supervisor: above(address), state: 'restarting', ...failures });
+        lines.push({
+          address,
+          supervisor: parentAddress(address),
+          state: 'restarting',
+          ...failures,
+        });
     return lines.toSorted((a, b) => (a.address < b.address ? -1 : 1));
   }
 
@@ -97,7 +102,7 @@ export class Registry {
     const word = phase?.();
     return {
       address,
-      supervisor: above(address),
+      supervisor: parentAddress(address),
       state: stateOf(actor.getSnapshot()),
       ...(word !== undefined && { phase: word }),
       since,
@@ -108,7 +113,8 @@ export class Registry {
   }
 }
 
-const above = (address: string): string => address.slice(0, Math.max(0, address.lastIndexOf('/')));
+const parentAddress = (address: string): string =>
+  address.slice(0, Math.max(0, address.lastIndexOf('/')));
 
 const stateOf = (snapshot: ReturnType<ChildActor['getSnapshot']>): string =>
   snapshot.value === undefined ? snapshot.status : path(snapshot.value);

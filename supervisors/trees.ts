@@ -80,7 +80,7 @@ export const jointRestarts = (
 export type Part = Pick<ActorSpec, 'logic' | 'input'>;
 
 /** Returns the specs of a tree's children in its order, with their actors. Children without a part are left out. */
-export function grow<T extends Tree>(
+export function childSpecsOf<T extends Tree>(
   tree: T,
   parts: { readonly [K in T['children'][number]['id']]?: Part | undefined },
 ): readonly ActorSpec[] {

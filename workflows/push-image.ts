@@ -8,17 +8,17 @@ export async function pushToNodes(
   Image: string,
   { host, to }: { readonly host?: string; readonly to?: readonly string[] },
 ): Promise<string> {
-  const told = new Map<string, string>();
-  const tell = (about: string, line: string): void => {
-    if (told.get(about) !== line) process.stderr.write(`${line}\n`);
-    told.set(about, line);
+  const lastLines = new Map<string, string>();
+  const report = (key: string, line: string): void => {
+    if (lastLines.get(key) !== line) process.stderr.write(`${line}\n`);
+    lastLines.set(key, line);
   };
   const isOutage = (error: unknown): boolean => {
     if (error instanceof HttpError && error.status < 500) return false;
-    tell('', `waiting: ${userMessage(error)}`);
+    report('', `waiting: ${userMessage(error)}`);
     return true;
   };
-  const options = { nodes: to, onProgress: (push: Push) => tell(push.NodeID, pushLine(push)) };
+  const options = { nodes: to, onProgress: (push: Push) => report(push.NodeID, pushLine(push)) };
   const ended = await followPush((await Client.at(host)).call, Image, options, isOutage);
   const failed = ended.filter(({ State }) => State === 'failed');
   if (failed.length > 0)

@@ -1,12 +1,12 @@
 import { fromCallback } from 'xstate';
 import type { Unsubscribe } from '../../bus/ports.ts';
 import type { Assign, LeaderTerm } from '../../bus/protocol.ts';
-import type { EngineTrouble } from '../../domain/orchestration/sessions/engine-status.ts';
+import type { EngineProblem } from '../../domain/orchestration/sessions/engine-status.ts';
 import type { Membership } from '../../domain/managers/ca/membership.ts';
 import { daemonFault } from '../../domain/common/errors.ts';
 import { newestLevel } from '../../domain/store/format/levels.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../../domain/orchestration/network/attachable.ts';
 import type { TaskState } from '../../domain/common/task-state.ts';
 import { pause, timeoutOn } from '../../lib/clock.ts';
 import type { Registry } from '../../supervisors/registry.ts';
@@ -15,7 +15,7 @@ import { asyncChild } from '../../supervisors/run.ts';
 import type { Runtime } from '../../lib/runtime.ts';
 import { inScope } from '../../lib/scopes.ts';
 import { Supervisor } from '../../supervisors/supervisor.ts';
-import { grow, jointRestarts, type Part, trees } from '../../supervisors/trees.ts';
+import { childSpecsOf, jointRestarts, type Part, trees } from '../../supervisors/trees.ts';
 import { receive } from '../mailboxes.ts';
 import { engineLogic } from './engine.machine.ts';
 import { feedHandlerLogic } from './feed-handler.ts';
@@ -141,7 +141,7 @@ export class Agent {
   readonly #sockets: SocketsHook | undefined;
   readonly #credentials: CredentialsHook | undefined;
   /** IDs of the networks whose tables the netplane has. */
-  readonly #tablesGiven: Set<string>;
+  readonly #appliedNetworkIds: Set<string>;
 
   constructor(options: AgentOptions) {
     const { nodeId, clock, random, log, epochStore, registry, credentialStore } = options;
@@ -153,7 +153,7 @@ export class Agent {
     this.#forwards = options.publishedTask && new ForwardsHook(options, options.publishedTask);
     this.#credentials =
       credentialStore && new CredentialsHook({ ...options, note: this.#note }, credentialStore);
-    this.#tablesGiven = new Set(options.netplane?.networks());
+    this.#appliedNetworkIds = new Set(options.netplane?.networks());
     this.#gate = new TermGate(epochStore, log, (epoch) => options.onLeaderTerm?.(epoch));
     this.#reporter = new Reporter(options);
     readings.statusesQueued.from(() => this.#reporter.pending);
@@ -168,7 +168,7 @@ export class Agent {
   }
 
   start(): void {
-    const parts = grow(trees.agent, {
+    const parts = childSpecsOf(trees.agent, {
       ...this.#options.imageParts,
       session: scopedPart((scope) => this.#sessionLogic(scope)),
       engine: scopedPart((scope) => this.#engineLogic(scope)),
@@ -200,12 +200,12 @@ export class Agent {
 
   async #announceStop(): Promise<void> {
     await this.#supervisor.stop('session'); // no heartbeat or hello follows
-    if (this.#options.bus.isConnected() && (await this.#isToReturn()))
+    if (this.#options.bus.isConnected() && (await this.#isExpectedBack()))
       await notifyStop(this.#options);
   }
 
   /** Reports whether the leader should expect this node back. It should not if the machine is shutting down, which stops its containers. */
-  async #isToReturn(): Promise<boolean> {
+  async #isExpectedBack(): Promise<boolean> {
     const { isShuttingDown, log } = this.#options;
     try {
       return (await isShuttingDown?.()) !== true;
@@ -230,11 +230,11 @@ export class Agent {
   async removeAll(): Promise<void> {
     const { clock } = this.#options;
     await this.#supervisor.stop('session'); // no assignment or heartbeat follows
-    const said = notifyLeave(this.#options);
+    const leaveNotice = notifyLeave(this.#options);
     const stopped = new AbortController();
     await Promise.race([this.#worker?.dropAll(), pause(clock, leaveStopLimitMs, stopped.signal)]);
     stopped.abort();
-    await said;
+    await leaveNotice;
     await this.#end();
     await removeContainers(this.#options);
     await this.#unmountVolumes();
@@ -265,13 +265,13 @@ export class Agent {
   }
 
   /** Attaches a container that is not a task to the cluster's networks. Rejects with a `Fault`. */
-  async attach(ask: AttachAsk): Promise<ContainerPlace> {
+  async attach(request: AttachRequest): Promise<ContainerPlace> {
     const { netplane } = this.#options;
     if (netplane === undefined)
       throw daemonFault('FailedPrecondition', 'swarm networking is not available on this node');
     const makeLocal = async (task: Task, scope: AbortSignal): Promise<readonly string[]> =>
       (await this.#localNetworks?.make(task, scope)) ?? [];
-    return requestAttachment(this.#options, netplane, makeLocal, ask);
+    return requestAttachment(this.#options, netplane, makeLocal, request);
   }
 
   isConnected(): boolean {
@@ -313,7 +313,7 @@ export class Agent {
       featureLevel: this.#options.featureLevel ?? newestLevel,
       templates: (generation) => this.#worker?.templates(generation) ?? [],
       describe,
-      engine: () => this.#engineTrouble(),
+      engine: () => this.#engineProblem(),
       onAssign: (assign) => this.#supervisor.send('tasks', { type: 'assign', assign }),
       onSession: (session, heartbeatMs) => {
         this.#hasSession = session !== undefined;
@@ -324,7 +324,7 @@ export class Agent {
     });
   }
 
-  #engineTrouble(): EngineTrouble | undefined {
+  #engineProblem(): EngineProblem | undefined {
     const error = this.#engineError;
     return error === undefined ? undefined : { error, graceMs: this.#options.engineGraceMs };
   }
@@ -352,7 +352,12 @@ export class Agent {
   #netplanePart(): Part | undefined {
     const { netplane } = this.#options;
     if (netplane === undefined) return undefined;
-    const ports = { ...this.#options, netplane, gate: this.#gate, given: this.#tablesGiven };
+    const ports = {
+      ...this.#options,
+      netplane,
+      gate: this.#gate,
+      appliedNetworkIds: this.#appliedNetworkIds,
+    };
     return asyncChild((scope) => {
       const tables = new NetworkTables(ports);
       this.#tables = tables;

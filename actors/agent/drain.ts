@@ -11,15 +11,15 @@ import type { RoutedTask } from './ports/proxy.ts';
 import { shortErrorText } from './task-status.ts';
 
 const pace = { firstMs: 250, maxMs: 1_000 } as const;
-const answerMs = 2_000;
+const requestTimeoutMs = 2_000;
 
 /** Requests a task's drain terms from the leader. Returns undefined if no leader responds. */
-async function termsOf(
+async function requestDrainTerms(
   { bus, nodeId }: UplinkPorts,
   taskId: string,
 ): Promise<DrainTerms | 'refused' | undefined> {
   const reply = await bus
-    .request(subjects.agent(nodeId, 'serve'), { taskId, drains: true }, answerMs)
+    .request(subjects.agent(nodeId, 'serve'), { taskId, drains: true }, requestTimeoutMs)
     .then(drainReplyFrom, () => undefined);
   return reply?.ok === false ? 'refused' : reply;
 }
@@ -45,20 +45,20 @@ export async function drain(
     return 'unknown';
   };
   for (; !scope.aborted; await pause(clock, pollMs(pace, clock.now() - began), scope)) {
-    const answer = terms?.isDropped ? terms : await termsOf(ports, task.id);
-    if (answer === 'refused') return;
-    terms = answer ?? terms;
+    const response = terms?.isDropped ? terms : await requestDrainTerms(ports, task.id);
+    if (response === 'refused') return;
+    terms = response ?? terms;
     const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
-    const isOver = clock.now() - began >= limitMs;
+    const isTimedOut = clock.now() - began >= limitMs;
     const open = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
-    if (open === undefined || (open === 'unknown' && isOver)) return;
-    if (open === 'unknown' || (!terms?.isDropped && !isOver)) continue;
+    if (open === undefined || (open === 'unknown' && isTimedOut)) return;
+    if (open === 'unknown' || (!terms?.isDropped && !isTimedOut)) continue;
     sorter ??= new StreamSorter(limitMs);
-    const visits = open.filter((one) => !isProbe(one));
-    const streams = sorter.streamsIn(visits, clock.now(), isOver);
+    const clientConnections = open.filter((one) => !isProbe(one));
+    const streams = sorter.streamsIn(clientConnections, clock.now(), isTimedOut);
     if (closesStreams) await routed.close(streams).catch(noteFailure);
-    const requests = visits.length - streams.length;
+    const requests = clientConnections.length - streams.length;
     if (requests === 0) return;
-    if (isOver) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
+    if (isTimedOut) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
   }
 }

@@ -13,16 +13,16 @@ export class EngineCalls<End> {
   constructor(scope: AbortSignal, report: Report) {
     this.#scope = scope;
     this.#report = report;
-    scope.addEventListener('abort', () => this.leave(), { once: true });
+    scope.addEventListener('abort', () => this.abandon(), { once: true });
   }
 
   /** Begins a call. `onEnd` receives its result unless `abandon` was called before. */
   begin(call: (scope: AbortSignal) => Promise<End>, onEnd: (end: End) => void): void {
-    const mine = {};
-    this.#current = mine;
+    const token = {};
+    this.#current = token;
     const scope = this.#scope.aborted ? this.#scope : this.#controller.signal;
     const ended = call(scope).then((end) => {
-      if (this.#current !== mine) return;
+      if (this.#current !== token) return;
       this.#current = undefined;
       onEnd(end);
     });
@@ -30,14 +30,14 @@ export class EngineCalls<End> {
   }
 
   /** Aborts the current call and ignores its result. */
-  leave(): void {
+  abandon(): void {
     if (this.#current === undefined) return;
     this.#current = undefined;
-    this.cut();
+    this.interrupt();
   }
 
   /** Aborts the current call but still delivers its result. The next call gets a new signal. */
-  cut(): void {
+  interrupt(): void {
     this.#controller.abort(scopeOver);
     this.#controller = new AbortController();
   }

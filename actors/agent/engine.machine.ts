@@ -17,7 +17,7 @@ const answerLimitMs = 2_000;
 /** The engine counts as unavailable after this time without a response, ms. Most engine restarts take less. */
 const awayMs = 5_000;
 
-const hangs = `the engine is unavailable: no response to a ping in ${answerLimitMs / 1_000} s`;
+const pingTimeoutMessage = `the engine is unavailable: no response to a ping in ${answerLimitMs / 1_000} s`;
 
 const pinging = {
   initial: 'waiting',
@@ -37,7 +37,10 @@ const pinging = {
         },
       },
       after: {
-        answerLimitMs: { target: 'pausing', actions: { type: 'note', params: { error: hangs } } },
+        answerLimitMs: {
+          target: 'pausing',
+          actions: { type: 'note', params: { error: pingTimeoutMessage } },
+        },
       },
     },
     pausing: { after: { retryMs: 'waiting' } },

@@ -1,5 +1,5 @@
 import { fromCallback } from 'xstate';
-import type { FeedAnswer, FeedAsk } from '../../bus/feed-bodies.ts';
+import type { FeedResponse, FeedRequest } from '../../bus/feed-bodies.ts';
 import type { TunnelWrite } from '../../bus/tunnel-bodies.ts';
 import { errorText, type FaultCode } from '../../domain/common/errors.ts';
 import { background } from '../../lib/report.ts';
@@ -20,14 +20,14 @@ export interface FeedKind<Open extends Opening> {
   /** Maximum number of concurrent streams. */
   readonly max: number;
   /** Parses a message body. Returns undefined if it is not a request for this kind of stream. */
-  readonly askFrom: (body: unknown) => FeedAsk | TunnelWrite | Open | undefined;
-  readonly open: (ask: Open, scope: AbortSignal) => Opened;
+  readonly parseRequest: (body: unknown) => FeedRequest | TunnelWrite | Open | undefined;
+  readonly open: (request: Open, scope: AbortSignal) => Opened;
 }
 /** A stream, and what must be ready before the manager may read it. */
 type Opened = StreamPorts & {
   readonly ready?: Promise<unknown>;
   /** Resolves with all of a short stream, which saves the manager several requests. */
-  readonly whole?: Promise<FeedAnswer | undefined>;
+  readonly whole?: Promise<FeedResponse | undefined>;
 };
 
 /** How long to wait for a whole stream, ms. A stream that takes longer is read piece by piece. */
@@ -53,48 +53,49 @@ export class FeedHandler<Open extends Opening> {
     scope.addEventListener('abort', end, { once: true });
   }
 
-  answer(body: unknown, reply: (answer: FeedAnswer) => void): void {
+  handle(body: unknown, reply: (response: FeedResponse) => void): void {
     if (this.#ports.scope.aborted) return reply(refusal('Unavailable', 'the agent has stopped'));
-    const ask = this.#kind.askFrom(body);
-    if (ask === undefined) return reply(refusal('InvalidArgument', 'not a request for a stream'));
-    if (ask.ask === 'open') return this.#open(ask, reply);
-    const feed = this.#feeds.get(ask.stream);
+    const request = this.#kind.parseRequest(body);
+    if (request === undefined)
+      return reply(refusal('InvalidArgument', 'not a request for a stream'));
+    if (request.ask === 'open') return this.#open(request, reply);
+    const feed = this.#feeds.get(request.stream);
     if (feed === undefined) return reply(refusal('NotFound', 'unknown stream'));
-    if (ask.ask === 'next' || ask.ask === 'write')
-      feed.send({ type: ask.ask, ask: { ...ask, reply } });
-    else feed.send({ type: ask.ask, reply });
+    if (request.ask === 'next' || request.ask === 'write')
+      feed.send({ type: request.ask, ask: { ...request, reply } });
+    else feed.send({ type: request.ask, reply });
   }
 
-  #open(ask: Open, reply: (answer: FeedAnswer) => void): void {
+  #open(request: Open, reply: (response: FeedResponse) => void): void {
     const { max, name, open } = this.#kind;
-    const opened = (): void =>
+    const replyOpened = (): void =>
       reply({ ok: true, at: this.#ports.wallNow(), frames: new Uint8Array(), end: false });
-    if (this.#feeds.get(ask.stream) !== undefined) return opened();
+    if (this.#feeds.get(request.stream) !== undefined) return replyOpened();
     if (this.#feeds.size >= max) {
       const text = `the node has reached its limit of ${max} streams of this kind (${name}); close some first`;
       return reply(refusal('ResourceExhausted', text));
     }
     let ports: Opened | undefined;
     const logic = feedLogic(() => ports as Opened);
-    this.#feeds.start(ask.stream, logic, (scope) => {
-      ports = open(ask, scope);
+    this.#feeds.start(request.stream, logic, (scope) => {
+      ports = open(request, scope);
     });
     const { ready, whole } = (ports as Opened | undefined) ?? {};
     if (whole !== undefined)
       return background(
-        this.#inTime(whole).then((answer) => {
-          if (answer === undefined) return opened();
-          reply(answer);
-          this.#feeds.get(ask.stream)?.send({ type: 'close' });
+        this.#withTimeout(whole).then((response) => {
+          if (response === undefined) return replyOpened();
+          reply(response);
+          this.#feeds.get(request.stream)?.send({ type: 'close' });
         }),
         this.#ports.log,
         'log_not_read',
       );
-    if (ready === undefined) return opened();
-    ready.then(opened, (error: unknown) => reply(refusal('Unavailable', errorText(error))));
+    if (ready === undefined) return replyOpened();
+    ready.then(replyOpened, (error: unknown) => reply(refusal('Unavailable', errorText(error))));
   }
 
-  #inTime(whole: Promise<FeedAnswer | undefined>): Promise<FeedAnswer | undefined> {
+  #withTimeout(whole: Promise<FeedResponse | undefined>): Promise<FeedResponse | undefined> {
     const { clock } = this.#ports;
     return new Promise((resolve, reject) => {
       const timer = clock.setTimeout(() => resolve(undefined), wholeWaitMs);
@@ -103,13 +104,13 @@ export class FeedHandler<Open extends Opening> {
   }
 }
 
-export const feedHandlerLogic = fromCallback<Message, Pick<FeedHandler<Opening>, 'answer'>>(
+export const feedHandlerLogic = fromCallback<Message, Pick<FeedHandler<Opening>, 'handle'>>(
   ({ input: handler, receive }) => {
-    receive(({ body, reply }) => handler.answer(body, (answer) => reply?.(answer)));
+    receive(({ body, reply }) => handler.handle(body, (response) => reply?.(response)));
   },
 );
 
-export const refusal = (code: FaultCode, message: string): FeedAnswer => ({
+export const refusal = (code: FaultCode, message: string): FeedResponse => ({
   ok: false,
   error: { code, message, origin: 'manager' },
 });

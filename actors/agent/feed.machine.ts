@@ -1,5 +1,5 @@
 import { assign, fromCallback, setup } from 'xstate';
-import type { FeedAnswer } from '../../bus/feed-bodies.ts';
+import type { FeedResponse } from '../../bus/feed-bodies.ts';
 import type { TunnelWrite } from '../../bus/tunnel-bodies.ts';
 import { provided } from '../../supervisors/provided.ts';
 import type { Feed } from './feed.ts';
@@ -10,27 +10,28 @@ export interface StreamPorts {
   /** Reads into the feed until the end of the stream or of the scope. */
   readonly read: (onFirst: () => void) => void;
   /** Writes data to the stream. Only bidirectional streams have it. */
-  readonly write?: (ask: WriteAsk) => void;
+  readonly write?: (request: WriteRequest) => void;
 }
 
-export interface NextAsk {
+export interface NextRequest {
   readonly seq: number;
   readonly bytes: number;
   readonly holdMs: number;
-  readonly reply: (answer: FeedAnswer) => void;
+  readonly reply: (response: FeedResponse) => void;
 }
-export type WriteAsk = Omit<TunnelWrite, 'ask' | 'stream'> & {
-  readonly reply: (answer: FeedAnswer) => void;
+export type WriteRequest = Omit<TunnelWrite, 'ask' | 'stream'> & {
+  readonly reply: (response: FeedResponse) => void;
 };
 export type FeedEvent =
-  | { readonly type: 'next'; readonly ask: NextAsk }
-  | { readonly type: 'keep'; readonly reply: (answer: FeedAnswer) => void }
-  | { readonly type: 'write'; readonly ask: WriteAsk }
+  | { readonly type: 'next'; readonly ask: NextRequest }
+  | { readonly type: 'keep'; readonly reply: (response: FeedResponse) => void }
+  | { readonly type: 'write'; readonly ask: WriteRequest }
   /** Data has arrived. */
   | { readonly type: 'news' }
   | { readonly type: 'close' };
 
-const asked = ({ event }: { event: Extract<FeedEvent, { type: 'next' }> }): NextAsk => event.ask;
+const requestOf = ({ event }: { event: Extract<FeedEvent, { type: 'next' }> }): NextRequest =>
+  event.ask;
 
 /** A stream expires after this time without a request, ms. It allows for two lost requests. */
 const leaseMs = 30_000;
@@ -47,17 +48,17 @@ export const feedMachine = setup({
   },
   actors: { reading: fromCallback<FeedEvent>(() => undefined) },
   actions: {
-    refuse: (_, { reply }: NextAsk) => reply(outOfOrder),
-    hold: assign((_, { holdMs }: NextAsk) => ({ holdMs })),
-    repeat: provided<Pick<NextAsk, 'reply'>>(),
-    answer: provided<NextAsk>(),
-    wait: provided<NextAsk>(),
+    refuse: (_, { reply }: NextRequest) => reply(outOfOrder),
+    hold: assign((_, { holdMs }: NextRequest) => ({ holdMs })),
+    repeat: provided<Pick<NextRequest, 'reply'>>(),
+    answer: provided<NextRequest>(),
+    wait: provided<NextRequest>(),
     answerWaiting: provided(),
-    write: provided<WriteAsk>(),
+    write: provided<WriteRequest>(),
   },
   guards: {
-    isRepeat: (_args, _ask: NextAsk) => false,
-    isOutOfOrder: (_args, _ask: NextAsk) => false,
+    isRepeat: (_args, _request: NextRequest) => false,
+    isOutOfOrder: (_args, _request: NextRequest) => false,
     hasNews: () => false,
   },
   delays: {
@@ -74,24 +75,24 @@ export const feedMachine = setup({
     write: { actions: { type: 'write', params: ({ event }) => event.ask } },
     next: [
       {
-        guard: { type: 'isRepeat', params: asked },
+        guard: { type: 'isRepeat', params: requestOf },
         target: '.idle',
-        actions: { type: 'repeat', params: asked },
+        actions: { type: 'repeat', params: requestOf },
       },
       {
-        guard: { type: 'isOutOfOrder', params: asked },
-        actions: { type: 'refuse', params: asked },
+        guard: { type: 'isOutOfOrder', params: requestOf },
+        actions: { type: 'refuse', params: requestOf },
       },
       {
         guard: 'hasNews',
         target: '.idle',
-        actions: { type: 'answer', params: asked },
+        actions: { type: 'answer', params: requestOf },
       },
       {
         target: '.holding',
         actions: [
-          { type: 'hold', params: asked },
-          { type: 'wait', params: asked },
+          { type: 'hold', params: requestOf },
+          { type: 'wait', params: requestOf },
         ],
       },
     ],
@@ -115,13 +116,13 @@ export const feedMachine = setup({
   },
 });
 
-const outOfOrder: FeedAnswer = {
+const outOfOrder: FeedResponse = {
   ok: false,
   error: { code: 'NotFound', message: 'that response is no longer stored', origin: 'manager' },
 };
 
 export const feedLogic = (ports: () => StreamPorts) => {
-  let waiting: NextAsk | undefined;
+  let waiting: NextRequest | undefined;
   return feedMachine.provide({
     actors: {
       reading: fromCallback(({ sendBack }) => ports().read(() => sendBack({ type: 'news' }))),
@@ -129,16 +130,16 @@ export const feedLogic = (ports: () => StreamPorts) => {
     actions: {
       repeat: (_, { reply }) => reply(ports().feed.repeat()),
       answer: (_, { reply, bytes }) => reply(ports().feed.next(bytes)),
-      wait: (_, ask) => {
-        waiting = ask;
+      wait: (_, request) => {
+        waiting = request;
       },
       answerWaiting: () => waiting?.reply(ports().feed.next(waiting.bytes)),
-      write: (_, ask) => ports().write?.(ask),
+      write: (_, request) => ports().write?.(request),
     },
     guards: {
       isRepeat: (_, { seq }) => ports().feed.isRepeat(seq),
       isOutOfOrder: (_, { seq }) => !ports().feed.isNext(seq),
-      hasNews: () => ports().feed.hasNews,
+      hasNews: () => ports().feed.hasUpdate,
     },
   });
 };

@@ -1,4 +1,4 @@
-import type { FeedAnswer } from '../../bus/feed-bodies.ts';
+import type { FeedResponse } from '../../bus/feed-bodies.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import type { Fault } from '../../domain/common/errors.ts';
 import { limits } from '../../domain/common/limits.ts';
@@ -10,7 +10,7 @@ export class Feed {
   #bytes = 0;
   #end: 'open' | 'ended' | Fault = 'open';
   #seq = 0;
-  #last: FeedAnswer | undefined;
+  #last: FeedResponse | undefined;
   #wake: (() => void) | undefined;
   #onProgress: (() => void) | undefined;
 
@@ -30,7 +30,7 @@ export class Feed {
         this.#bytes += piece.length;
         if (this.#frames.length === 1) onFirst();
         this.#onProgress?.();
-        if (this.#bytes >= limits.logAnswerBytesMax)
+        if (this.#bytes >= limits.logResponseBytesMax)
           await new Promise<void>((resolve) => (this.#wake = resolve));
       }
       this.#end = 'ended';
@@ -42,7 +42,7 @@ export class Feed {
   }
 
   /** Resolves with the whole stream as one response, or with undefined as soon as it is larger or has failed. It consumes nothing. */
-  whole(bytesMax: number): Promise<FeedAnswer | undefined> {
+  whole(bytesMax: number): Promise<FeedResponse | undefined> {
     return new Promise((resolve) => {
       this.#onProgress = () => {
         const fits = this.#seq === 0 && this.#bytes < bytesMax;
@@ -61,27 +61,27 @@ export class Feed {
   isNext(seq: number): boolean {
     return seq === this.#seq + 1;
   }
-  get hasNews(): boolean {
+  get hasUpdate(): boolean {
     return this.#frames.length > 0 || this.#end !== 'open';
   }
 
-  repeat(): FeedAnswer {
-    return this.#last ?? this.#answer(new Uint8Array());
+  repeat(): FeedResponse {
+    return this.#last ?? this.#response(new Uint8Array());
   }
 
   /** Returns the next response, with at most `bytesMax` bytes or one longer piece. */
-  next(bytesMax: number): FeedAnswer {
+  next(bytesMax: number): FeedResponse {
     this.#seq += 1;
     const frames = this.#take(bytesMax);
     const isLast = this.#frames.length === 0 && frames.length === 0;
     this.#last =
       isLast && typeof this.#end === 'object'
         ? { ok: false, error: wireFault(this.#end) }
-        : this.#answer(frames);
+        : this.#response(frames);
     return this.#last;
   }
 
-  #answer(frames: Uint8Array): FeedAnswer {
+  #response(frames: Uint8Array): FeedResponse {
     const end = this.#end === 'ended' && this.#frames.length === 0;
     return { ok: true, at: this.#wallNow(), frames, end };
   }

@@ -1,6 +1,6 @@
 import {
-  type CleanupAsk,
-  imageAskFrom,
+  type CleanupRequest,
+  imageRequestFrom,
   type ImageList,
   type ImageNamesReply,
   type PushState,
@@ -18,7 +18,7 @@ interface Push {
   state: PushState;
 }
 
-const begun: PushState = { state: 'fetching', percent: 0, from: [] };
+const initialPushState: PushState = { state: 'fetching', percent: 0, from: [] };
 
 const firstOf = (images: ImageList['images'], count: number): ImageList => ({
   images: images.slice(0, count),
@@ -48,22 +48,27 @@ export class ImageHandler {
   }
 
   /** Handles one request and replies with the result or the error. Never rejects. */
-  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
-    return respond(reply, () => this.#answer(body));
+  handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+    return respond(reply, () => this.#dispatch(body));
   }
 
-  async #answer(body: unknown): Promise<object> {
-    const ask = imageAskFrom(body);
-    if (ask === undefined) throw new Fault('InvalidArgument', 'not a request about images');
-    if ('push' in ask) return { push: await this.#push(ask.push, ask.sources) };
-    if ('locate' in ask)
-      return { hasBuild: (await this.#images.locate(ask.locate, ask.pins)) !== undefined };
-    if ('list' in ask) return firstOf(await this.#images.list(ask.only), ask.list);
-    if ('names' in ask) return this.#names(ask.names);
-    if ('fetched' in ask) return firstOf(await this.#images.fetched(ask.keep), ask.fetched);
-    if ('cleanup' in ask) return { removed: (await this.#images.cleanUp?.(ask)) ?? [] };
-    if ('remove' in ask) return { removed: await this.#remove(ask.remove, ask.keep) };
-    const [offer, ...more] = await this.#images.offers(ask.image, ask.pins ?? [], ask.isForFetch);
+  async #dispatch(body: unknown): Promise<object> {
+    const request = imageRequestFrom(body);
+    if (request === undefined) throw new Fault('InvalidArgument', 'not a request about images');
+    if ('push' in request) return { push: await this.#push(request.push, request.sources) };
+    if ('locate' in request)
+      return { hasBuild: (await this.#images.locate(request.locate, request.pins)) !== undefined };
+    if ('list' in request) return firstOf(await this.#images.list(request.only), request.list);
+    if ('names' in request) return this.#names(request.names);
+    if ('fetched' in request)
+      return firstOf(await this.#images.fetched(request.keep), request.fetched);
+    if ('cleanup' in request) return { removed: (await this.#images.cleanUp?.(request)) ?? [] };
+    if ('remove' in request) return { removed: await this.#remove(request.remove, request.keep) };
+    const [offer, ...more] = await this.#images.offers(
+      request.image,
+      request.pins ?? [],
+      request.isForFetch,
+    );
     return offer === undefined ? {} : { offer, more };
   }
 
@@ -75,7 +80,10 @@ export class ImageHandler {
   }
 
   /** Removes images, except those that containers use, and returns the removed ones. */
-  async #remove(images: readonly string[], keep: CleanupAsk['keep']): Promise<readonly string[]> {
+  async #remove(
+    images: readonly string[],
+    keep: CleanupRequest['keep'],
+  ): Promise<readonly string[]> {
     const removed: string[] = [];
     for (const image of images)
       await this.#images.remove(image, keep).then(
@@ -86,7 +94,7 @@ export class ImageHandler {
   }
 
   /** Forgets the oldest transfer that has ended if there are too many. */
-  #makeRoom(): void {
+  #evictFinishedPush(): void {
     if (this.#pushes.size < limits.imagePushesMax) return;
     const ended = [...this.#pushes].find(([, { state }]) => state.state !== 'fetching');
     if (ended === undefined)
@@ -108,16 +116,17 @@ export class ImageHandler {
       running.sources = sources;
       return running.state;
     }
-    if (await this.#images.has(image, source.key)) return { ...begun, state: 'here', percent: 100 };
-    this.#makeRoom();
-    const push: Push = { sources, state: begun };
+    if (await this.#images.has(image, source.key))
+      return { ...initialPushState, state: 'here', percent: 100 };
+    this.#evictFinishedPush();
+    const push: Push = { sources, state: initialPushState };
     this.#pushes.set(image, push);
     this.#images
       .fetch(
         image,
         async () => push.sources,
         (progress) => {
-          push.state = { ...begun, ...progress };
+          push.state = { ...initialPushState, ...progress };
         },
         this.#scope,
         true,

@@ -26,7 +26,7 @@ export class LocalTable {
     return this.#digest.has(rowKey(row));
   }
 
-  take({ put, remove }: RowsChange): void {
+  applyChange({ put, remove }: RowsChange): void {
     for (const row of put) {
       if (!this.#digest.put(row)) continue;
       this.#put.set(rowKey(row), row);
@@ -43,11 +43,11 @@ export class LocalTable {
   replace(buckets: readonly number[], rows: readonly TableRow[]): void {
     const keys = new Set(rows.map(rowKey));
     const held = buckets.flatMap((bucket) => [...this.#digest.keysIn(bucket)]);
-    this.take({ put: rows, remove: held.filter((key) => !keys.has(key)) });
+    this.applyChange({ put: rows, remove: held.filter((key) => !keys.has(key)) });
   }
 
   /** Returns the changes since the last call; undefined without any. */
-  news(networkId: string): TableChange | undefined {
+  takeChanges(networkId: string): TableChange | undefined {
     if (this.#put.size + this.#remove.size === 0) return undefined;
     const put = [...this.#put.values()];
     const remove = this.#isNew ? [] : [...this.#remove];

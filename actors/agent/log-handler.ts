@@ -1,4 +1,4 @@
-import { type LogAsk, logAskFrom } from '../../bus/log-bodies.ts';
+import { type LogRequest, logRequestFrom } from '../../bus/log-bodies.ts';
 import { Fault } from '../../domain/common/errors.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
@@ -13,7 +13,7 @@ export interface LogHandlerPorts extends AgentPartPorts {
   /** Maximum number of concurrent log streams. Defaults to `limits.logFeedsMax`. */
   readonly feedsMax?: number;
 }
-type Open = Extract<LogAsk, { readonly ask: 'open' }>;
+type Open = Extract<LogRequest, { readonly ask: 'open' }>;
 
 /** Creates the handler that streams this node's container logs to managers. */
 export function logHandler(ports: LogHandlerPorts): FeedHandler<Open> {
@@ -21,7 +21,7 @@ export function logHandler(ports: LogHandlerPorts): FeedHandler<Open> {
   return new FeedHandler<Open>(ports, {
     name: 'log',
     max: feedsMax,
-    askFrom: logAskFrom,
+    parseRequest: logRequestFrom,
     open: ({ taskId, options, wholeUpTo }, scope) => {
       const feed = new Feed(wallNow);
       const read = (onFirst: () => void): void => {

@@ -1,10 +1,10 @@
 import {
   changeFrom,
-  networkNewsFrom,
+  networkUpdateFrom,
   rowsFrom,
   type TableApplied,
-  type TableNews,
-  type TablesAsk,
+  type TableUpdate,
+  type TablesRequest,
 } from '../../bus/network-bodies.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { nodesTableId } from '../../domain/model/network-rows.ts';
@@ -19,11 +19,11 @@ export interface NetworkTablesPorts extends UplinkPorts {
   readonly gate: Pick<TermGate, 'isStale'>;
   readonly netplane: Pick<Netplane, 'apply' | 'forget'>;
   /** IDs of the networks whose tables the netplane has. The set survives restarts of this actor. */
-  readonly given: Set<string>;
+  readonly appliedNetworkIds: Set<string>;
 }
 
 /** Timeout of a request, ms; a growing pause is added. */
-const answerMs = 2_000;
+const requestTimeoutMs = 2_000;
 /** Interval at which the tables are compared with the leader's although nothing seems to be missing, ms. */
 const compareEveryMs = 30_000;
 
@@ -35,16 +35,16 @@ export class NetworkTables {
   readonly #ports: NetworkTablesPorts;
   readonly #tables = new Map<string, LocalTable>();
   /** Tables with missing rows; the first one is requested. */
-  readonly #wanted = new Set<string>();
+  readonly #incomplete = new Set<string>();
   /** Whether the list of the node's networks should be requested. */
   #isListDue = false;
   /** Whether a leader responds: there is a session, or a message about a table came since the last one. */
-  #isLed = false;
+  #hasLeader = false;
   /** Before its first session, this machine may be a clone, which would take the original's traffic with the same WireGuard key. */
   #hadSession = false;
   /** Runs until the timeout of a request, otherwise until the next comparison. */
   #timer: number | undefined;
-  #isAsking = false;
+  #isRequestPending = false;
   #failures = 0;
   #fail: (error: unknown) => void = () => undefined;
 
@@ -59,7 +59,7 @@ export class NetworkTables {
       this.#fail = reject;
     });
     const unsubscribe = bus.subscribe(subjects.node(nodeId, 'network'), ({ body }) =>
-      this.#hear(body),
+      this.#onMessage(body),
     );
     try {
       await Promise.race([aborted(scope), failed]);
@@ -71,19 +71,19 @@ export class NetworkTables {
 
   /** Records that a session has opened or closed. A new session begins with a request for the list of networks. */
   setSession(isOpen: boolean): void {
-    this.#isLed = isOpen;
+    this.#hasLeader = isOpen;
     this.#hadSession ||= isOpen;
     this.#failures = 0;
     if (isOpen) this.#isListDue = true;
-    this.#ask();
+    this.#sendNextRequest();
   }
 
-  #hear(body: unknown): void {
-    const news = networkNewsFrom(body);
+  #onMessage(body: unknown): void {
+    const news = networkUpdateFrom(body);
     if (news === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
     if (!this.#hadSession || this.#ports.gate.isStale(news)) return;
     // Tables are accepted without a session, which needs a state log write, because other nodes wait until this one has them.
-    this.#isLed = true;
+    this.#hasLeader = true;
     switch (news.about) {
       case 'tables':
         return this.#onTables(news.tables);
@@ -94,52 +94,58 @@ export class NetworkTables {
     }
   }
 
-  #onTables(told: Extract<TableNews, { about: 'tables' }>['tables']): void {
+  #onTables(reported: Extract<TableUpdate, { about: 'tables' }>['tables']): void {
     this.#isListDue = false;
-    const ids = new Set(told.map(({ networkId }) => networkId));
-    for (const id of [...this.#tables.keys(), ...this.#ports.given])
+    const ids = new Set(reported.map(({ networkId }) => networkId));
+    for (const id of [...this.#tables.keys(), ...this.#ports.appliedNetworkIds])
       if (!ids.has(id)) this.#drop(id);
-    for (const { networkId, index, digest } of told) {
+    for (const { networkId, index, digest } of reported) {
       const table = this.#tables.get(networkId);
       if (table?.index !== undefined && table.digest === digest) table.index = index;
-      else this.#want(networkId);
+      else this.#markIncomplete(networkId);
     }
-    this.#answered();
+    this.#onResponse();
   }
 
-  #onRows({ networkId, index, buckets, rows, more }: Extract<TableNews, { about: 'rows' }>): void {
+  #onRows({
+    networkId,
+    index,
+    buckets,
+    rows,
+    more,
+  }: Extract<TableUpdate, { about: 'rows' }>): void {
     const table = this.#tables.get(networkId);
-    if (table === undefined || !this.#wanted.has(networkId)) return;
+    if (table === undefined || !this.#incomplete.has(networkId)) return;
     table.replace(buckets, rowsFrom(rows));
     if (!more) {
-      this.#wanted.delete(networkId);
-      this.#give(networkId, table, index);
+      this.#incomplete.delete(networkId);
+      this.#applyTable(networkId, table, index);
     }
-    this.#answered();
+    this.#onResponse();
   }
 
-  #onChange(news: Extract<TableNews, { about: 'change' }>): void {
+  #onChange(news: Extract<TableUpdate, { about: 'change' }>): void {
     const { networkId, since, index, digest, change } = news;
     const table = this.#tables.get(networkId);
-    if (table === undefined) return this.#want(networkId);
+    if (table === undefined) return this.#markIncomplete(networkId);
     if (table.index === undefined) return; // the requested rows will include it
     if (index <= table.index) return this.#confirm(networkId, table, table.index);
-    if (since === table.index) table.take(changeFrom(change));
-    if (table.digest === digest) this.#give(networkId, table, index);
-    else this.#want(networkId);
+    if (since === table.index) table.applyChange(changeFrom(change));
+    if (table.digest === digest) this.#applyTable(networkId, table, index);
+    else this.#markIncomplete(networkId);
   }
 
   /** Passes a complete table, which corresponds to the record `index`, to the netplane and acknowledges it to the leader. */
-  #give(networkId: string, table: LocalTable, index: number): void {
-    const { netplane, given, nodeId } = this.#ports;
+  #applyTable(networkId: string, table: LocalTable, index: number): void {
+    const { netplane, appliedNetworkIds, nodeId } = this.#ports;
     table.index = index;
     const exists = networkId === nodesTableId || table.has({ kind: 'network', id: networkId });
     if (!exists || !table.has({ kind: 'node', id: nodeId }))
       this.#drop(networkId); // the network is gone, or this node has left it
     else {
-      const change = table.news(networkId);
+      const change = table.takeChanges(networkId);
       if (change !== undefined) {
-        given.add(networkId);
+        appliedNetworkIds.add(networkId);
         // the result is dropped, because it would contain all earlier results
         table.applied = Promise.all([table.applied, netplane.apply(change)]).then(() => undefined);
       }
@@ -154,47 +160,47 @@ export class NetworkTables {
   }
 
   #drop(networkId: string): void {
-    const { netplane, given } = this.#ports;
+    const { netplane, appliedNetworkIds } = this.#ports;
     this.#tables.delete(networkId);
-    this.#wanted.delete(networkId);
-    if (given.delete(networkId)) netplane.forget(networkId);
+    this.#incomplete.delete(networkId);
+    if (appliedNetworkIds.delete(networkId)) netplane.forget(networkId);
   }
 
-  #want(networkId: string): void {
+  #markIncomplete(networkId: string): void {
     const table = this.#tables.get(networkId) ?? new LocalTable();
     table.index = undefined;
     this.#tables.set(networkId, table);
-    this.#wanted.add(networkId);
-    if (!this.#isAsking) this.#ask();
+    this.#incomplete.add(networkId);
+    if (!this.#isRequestPending) this.#sendNextRequest();
   }
 
-  #answered(): void {
+  #onResponse(): void {
     this.#failures = 0;
-    this.#ask();
+    this.#sendNextRequest();
   }
 
   /** Sends one request at a time, so that a node receives its tables no faster than it can apply them. */
-  #ask(): void {
+  #sendNextRequest(): void {
     const { clock, bus, nodeId, random } = this.#ports;
     clock.clearTimeout(this.#timer);
     this.#timer = undefined;
-    const question = this.#isLed ? this.#question() : undefined;
-    this.#isAsking = question !== undefined;
-    if (!this.#isLed) return;
-    if (question !== undefined) bus.publish(subjects.agent(nodeId, 'tables'), question);
-    const waitMs = this.#isAsking
-      ? answerMs + retryPauseMs(this.#failures, random())
+    const request = this.#hasLeader ? this.#nextRequest() : undefined;
+    this.#isRequestPending = request !== undefined;
+    if (!this.#hasLeader) return;
+    if (request !== undefined) bus.publish(subjects.agent(nodeId, 'tables'), request);
+    const waitMs = this.#isRequestPending
+      ? requestTimeoutMs + retryPauseMs(this.#failures, random())
       : compareEveryMs * (0.5 + random());
     this.#timer = clock.setTimeout(() => {
-      if (this.#isAsking) this.#failures += 1;
+      if (this.#isRequestPending) this.#failures += 1;
       else this.#isListDue = true;
-      this.#ask();
+      this.#sendNextRequest();
     }, waitMs);
   }
 
-  #question(): TablesAsk | undefined {
+  #nextRequest(): TablesRequest | undefined {
     if (this.#isListDue) return {};
-    for (const networkId of this.#wanted)
+    for (const networkId of this.#incomplete)
       return { networkId, digests: this.#tables.get(networkId)?.digests ?? [] };
     return undefined;
   }

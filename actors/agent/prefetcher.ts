@@ -1,4 +1,4 @@
-import { type PrefetchAsk, prefetchAskFrom } from '../../bus/image-bodies.ts';
+import { type PrefetchRequest, prefetchRequestFrom } from '../../bus/image-bodies.ts';
 import type { BusMessage } from '../../bus/ports.ts';
 import { respond } from '../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../domain/common/errors.ts';
@@ -20,8 +20,8 @@ interface PrefetcherPorts {
 interface Transfer {
   readonly pull: ImagePull;
   /** The leader's latest request, and its time. */
-  ask: PrefetchAsk;
-  askedAt: number;
+  request: PrefetchRequest;
+  requestedAt: number;
   percent: number;
   result?: FetchReport;
   ended?: Promise<void>;
@@ -42,19 +42,25 @@ export class Prefetcher {
   }
 
   /** Handles one prefetch request and replies with the transfer's state. Never rejects. */
-  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+  handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => ({ fetch: await this.#report(body) }));
   }
 
   async #report(body: unknown): Promise<FetchReport> {
     const { clock, scope } = this.#ports;
-    const ask = prefetchAskFrom(body);
-    if (ask === undefined) throw new Fault('InvalidArgument', 'not a request to fetch an image');
-    const key = JSON.stringify([ask.releaseId, ask.prefetch, ask.pins, ask.credentials]);
-    const transfer = this.#transfers.get(key) ?? this.#begin(key, ask);
+    const request = prefetchRequestFrom(body);
+    if (request === undefined)
+      throw new Fault('InvalidArgument', 'not a request to fetch an image');
+    const key = JSON.stringify([
+      request.releaseId,
+      request.prefetch,
+      request.pins,
+      request.credentials,
+    ]);
+    const transfer = this.#transfers.get(key) ?? this.#begin(key, request);
     // The node has too many transfers, so this one begins with a later request.
     if (transfer === undefined) return { state: 'fetching' };
-    [transfer.ask, transfer.askedAt] = [ask, clock.now()];
+    [transfer.request, transfer.requestedAt] = [request, clock.now()];
     await untilDone(scope, (own) =>
       Promise.race([Promise.resolve(transfer.ended), pause(clock, holdMs, own)]),
     );
@@ -62,7 +68,7 @@ export class Prefetcher {
     return result ?? { state: 'fetching', bytes: pull.bytes(), percent };
   }
 
-  #begin(key: string, ask: PrefetchAsk): Transfer | undefined {
+  #begin(key: string, request: PrefetchRequest): Transfer | undefined {
     const { executor, clock } = this.#ports;
     if (this.#transfers.size >= limits.imagePushesMax) {
       const [finished] = [...this.#transfers].find(([, { result }]) => result) ?? [];
@@ -70,10 +76,10 @@ export class Prefetcher {
       this.#transfers.delete(finished);
     }
     const pull = executor.imagePull(
-      ask.prefetch,
-      ask.credentials.map((one) => one || undefined),
+      request.prefetch,
+      request.credentials.map((one) => one || undefined),
     );
-    const transfer: Transfer = { pull, ask, askedAt: clock.now(), percent: 0 };
+    const transfer: Transfer = { pull, request, requestedAt: clock.now(), percent: 0 };
     this.#transfers.set(key, transfer);
     transfer.ended = this.#run(transfer);
     return transfer;
@@ -82,7 +88,7 @@ export class Prefetcher {
   async #run(transfer: Transfer): Promise<void> {
     const { clock, scope } = this.#ports;
     const abandoned = async (own: AbortSignal): Promise<FetchReport> => {
-      while (!own.aborted && clock.now() - transfer.askedAt < abandonedMs)
+      while (!own.aborted && clock.now() - transfer.requestedAt < abandonedMs)
         await pause(clock, abandonedMs, own);
       return { state: 'unknown' };
     };
@@ -94,10 +100,10 @@ export class Prefetcher {
   /** Gets the image from the same sources as a task would. Rejects if the engine is unavailable. */
   async #get(transfer: Transfer, scope: AbortSignal): Promise<FetchReport> {
     const { pull } = transfer;
-    const { prefetch: image, pins } = transfer.ask;
+    const { prefetch: image, pins } = transfer.request;
     if (await pull.refresh(scope)) return { state: 'here' };
     const isPinned = pins.length > 0;
-    if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isHere(scope)))
+    if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope)))
       return { state: 'here' };
     const places = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
     const failures: string[] = [];
@@ -112,10 +118,10 @@ export class Prefetcher {
   /** Fetches the image from other nodes. Resolves with undefined on success, otherwise with the reason, or '' if no node offers it. */
   async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<string | undefined> {
     const { images } = this.#ports;
-    const { prefetch: image, sources: first } = transfer.ask;
+    const { prefetch: image, sources: first } = transfer.request;
     if (images === undefined || first.length === 0) return '';
-    const sources = async (): Promise<PrefetchAsk['sources']> =>
-      transfer.ask.sources.length > 0 ? transfer.ask.sources : first;
+    const sources = async (): Promise<PrefetchRequest['sources']> =>
+      transfer.request.sources.length > 0 ? transfer.request.sources : first;
     const onProgress = ({ percent }: ImageProgress): void => {
       transfer.percent = percent;
     };

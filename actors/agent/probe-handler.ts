@@ -1,8 +1,8 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import {
-  portsAskFrom,
-  type ProbeAsk,
-  probeAskFrom,
+  portsRequestFrom,
+  type ProbeRequest,
+  probeRequestFrom,
   tunnelRequestFrom,
   usageRequestFrom,
 } from '../../bus/probe-bodies.ts';
@@ -13,7 +13,7 @@ import { type ProbeUrl, probeUrlIn } from '../../domain/spec/probe-url.ts';
 import type { MeasuredTask } from '../../domain/monitoring/usage/node-sums.ts';
 import type { HostListeners, NodeTunnel } from './ports/networks.ts';
 
-export interface ProbeAnswer {
+export interface ProbeResponse {
   readonly status: number;
   readonly text: string;
   /** Whether the probe got no response (`isSilent`) or was closed (`isClosed`). Only a route's probe sets them. */
@@ -25,8 +25,8 @@ export interface ProbeAnswer {
 export type Probe = (
   taskId: string,
   url: ProbeUrl,
-  route?: ProbeAsk['route'],
-) => Promise<ProbeAnswer>;
+  route?: ProbeRequest['route'],
+) => Promise<ProbeResponse>;
 
 interface Meter {
   measure(): Promise<readonly MeasuredTask[]>;
@@ -49,9 +49,9 @@ export class ProbeHandler {
   }
 
   /** Handles one request and replies with the result or the error. Never rejects. */
-  answer({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
+  handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => {
-      const { ports } = portsAskFrom(body) ?? {};
+      const { ports } = portsRequestFrom(body) ?? {};
       if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
       if (usageRequestFrom(body) !== undefined && this.#meter !== undefined) {
         const measured = await this.#meter.measure();
@@ -62,11 +62,11 @@ export class ProbeHandler {
         return request.tunnel === 'probe'
           ? this.#host.probeTunnel(request.peers)
           : { mode: await this.#host.trafficMode() };
-      const ask = probeAskFrom(body);
-      const url = ask && probeUrlIn(ask.url);
-      if (ask === undefined || url === undefined)
+      const probeRequest = probeRequestFrom(body);
+      const url = probeRequest && probeUrlIn(probeRequest.url);
+      if (probeRequest === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
-      const kind = ask.route ? 'routes' : 'urls';
+      const kind = probeRequest.route ? 'routes' : 'urls';
       if (this.#running[kind] >= runningMax[kind])
         throw new Fault(
           'ResourceExhausted',
@@ -74,7 +74,11 @@ export class ProbeHandler {
         );
       this.#running[kind] += 1;
       try {
-        const { text: _, ...outcome } = await this.#probe(ask.taskId, url, ask.route);
+        const { text: _, ...outcome } = await this.#probe(
+          probeRequest.taskId,
+          url,
+          probeRequest.route,
+        );
         return outcome;
       } finally {
         this.#running[kind] -= 1;

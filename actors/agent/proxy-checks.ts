@@ -8,7 +8,7 @@ import { untilDone } from '../../lib/scopes.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import type { ProxyHost } from './ports/proxy.ts';
 import { shortErrorText } from './task-status.ts';
-import { refusalOf } from './uplink.ts';
+import { sendToLeader } from './uplink.ts';
 
 export interface ProxyCheckPorts extends UplinkPorts {
   readonly host: Pick<ProxyHost, 'check' | 'cutLost'>;
@@ -19,7 +19,7 @@ export interface ProxyCheckPorts extends UplinkPorts {
 
 /** Pauses, ms: between rounds, after a failed one, and between searches for lost hosts. */
 const pauseMs = { round: 500, failure: 10_000, lost: 10_000 } as const;
-const answerMs = 5_000;
+const requestTimeoutMs = 5_000;
 
 /** Checks a running HTTPS proxy's sites, and closes its connections to lost hosts, until the scope is aborted. Never rejects. */
 export async function checkProxy(
@@ -59,7 +59,7 @@ export async function checkProxy(
       }));
     });
     if (scope.aborted) return;
-    if (await isTaken(ports, taskId, schedule.confirmed(results)))
+    if (await sendResults(ports, taskId, schedule.confirmed(results)))
       schedule.done(results, clock.now());
     else await pause(clock, pauseMs.failure, scope);
   };
@@ -67,7 +67,7 @@ export async function checkProxy(
 }
 
 /** Sends check results to the leader, and returns whether it has accepted all of them. */
-async function isTaken(
+async function sendResults(
   ports: UplinkPorts,
   taskId: string,
   results: readonly CheckedSite[],
@@ -75,7 +75,7 @@ async function isTaken(
   for (let at = 0; at < results.length; at += limits.siteChecksPerMessage) {
     const checked = results.slice(at, at + limits.siteChecksPerMessage);
     const report: ChecksReport = { taskId, checked };
-    if ((await refusalOf(ports, 'sites', report, answerMs)) !== undefined) return false;
+    if ((await sendToLeader(ports, 'sites', report, requestTimeoutMs)) !== undefined) return false;
   }
   return true;
 }

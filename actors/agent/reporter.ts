@@ -7,7 +7,7 @@ import { taskStateRank } from '../../domain/common/task-state.ts';
 import { background } from '../../lib/report.ts';
 import type { StatusReporter, UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';
-import { refusalOf, retryPauseMs } from './uplink.ts';
+import { sendToLeader, retryPauseMs } from './uplink.ts';
 
 /** Time for the leader's commit before the report is repeated, ms. */
 const ackLimitMs = 5_000;
@@ -117,7 +117,7 @@ export class Reporter implements StatusReporter {
   async #send(): Promise<void> {
     const batch = this.#batch();
     this.#isDue = batch.length < this.#pending.size;
-    if (await this.#isTaken(batch)) {
+    if (await this.#sendBatch(batch)) {
       this.#failures = 0;
       for (const [taskId, status] of batch)
         if (this.#pending.get(taskId) === status) this.#pending.delete(taskId);
@@ -152,11 +152,11 @@ export class Reporter implements StatusReporter {
   }
 
   /** Sends a batch to the leader, and returns whether it was acknowledged. */
-  async #isTaken(batch: readonly (readonly [string, TaskStatus])[]): Promise<boolean> {
+  async #sendBatch(batch: readonly (readonly [string, TaskStatus])[]): Promise<boolean> {
     const report: StatusReport = {
       updates: batch.map(([taskId, status]) => ({ taskId, status })),
     };
-    const error = await refusalOf(this.#ports, 'status', report, ackLimitMs);
+    const error = await sendToLeader(this.#ports, 'status', report, ackLimitMs);
     if (error === undefined) return true;
     const fields = { tasks: batch.length, error: shortErrorText(error) };
     this.#ports.log('status_not_taken', fields);

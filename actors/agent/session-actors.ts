@@ -10,7 +10,7 @@ import {
   leaderTermFrom,
 } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
-import type { EngineTrouble } from '../../domain/orchestration/sessions/engine-status.ts';
+import type { EngineProblem } from '../../domain/orchestration/sessions/engine-status.ts';
 import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import { wireFormat } from '../../domain/store/format/formats.ts';
 import type { NodeDescription } from '../../domain/model/objects.ts';
@@ -26,7 +26,7 @@ import type { TermGate } from './term-gate.ts';
 export interface SessionPorts extends UplinkPorts, Pick<Runtime, 'newId' | 'wallNow'> {
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Returns why the engine is unavailable, or undefined while it responds. */
-  readonly engine: () => EngineTrouble | undefined;
+  readonly engine: () => EngineProblem | undefined;
   readonly gate: TermGate;
   readonly boot?: string;
   readonly onCloned?: (reason: string) => void;
@@ -85,7 +85,7 @@ export function untilHeartbeat(ms: number, wallNow: number): number {
 }
 
 /** Calls `end` when the scope is aborted or the returned function is called. That removes the listener, as the scope outlives sessions. */
-function endsWith(scope: AbortSignal, end: () => void): () => void {
+function onScopeEnd(scope: AbortSignal, end: () => void): () => void {
   const close = (): void => {
     scope.removeEventListener('abort', close);
     end();
@@ -111,7 +111,7 @@ const busEvents = ({ bus, nodeId, gate, scope, log }: SessionPorts) =>
       }),
     ];
     sendBack({ type: 'bus', connected: bus.isConnected() });
-    return endsWith(scope(), () => {
+    return onScopeEnd(scope(), () => {
       for (const unsubscribe of off.splice(0)) unsubscribe();
     });
   });
@@ -121,9 +121,9 @@ type HeartbeatEvent =
   { readonly type: 'taken'; readonly seq: number } | { readonly type: 'now' };
 
 /** Returns the `engine` field for messages to the leader. It is set only while the engine is unavailable. */
-const engineIn = ({ engine }: SessionPorts): { readonly engine?: EngineTrouble } => {
-  const trouble = engine();
-  return trouble === undefined ? {} : { engine: trouble };
+const engineIn = ({ engine }: SessionPorts): { readonly engine?: EngineProblem } => {
+  const problem = engine();
+  return problem === undefined ? {} : { engine: problem };
 };
 
 function sendHeartbeat(ports: SessionPorts, session: string, seq: number): void {
@@ -149,7 +149,7 @@ function repeat(
     );
   };
   next();
-  return endsWith(scope(), () => clock.clearTimeout(timer));
+  return onScopeEnd(scope(), () => clock.clearTimeout(timer));
 }
 
 /** Sends heartbeats until it is stopped, and one after each assignment: the leader waits for it before it sends the next one. */
@@ -173,11 +173,11 @@ const keepAlive = (ports: SessionPorts) =>
   );
 
 /** Describes the node. While the engine is unavailable, the last description is reused, because a request may hang for long. */
-const describe = ({ describe: look, engine, scope }: SessionPorts) =>
+const describe = ({ describe: describeNode, engine, scope }: SessionPorts) =>
   fromPromise<NodeDescription, SessionContext>(async ({ input: { description }, signal }) =>
     description !== undefined && engine() !== undefined
       ? description
-      : inScope([signal, scope()], look),
+      : inScope([signal, scope()], describeNode),
   );
 
 /** The leader's reply if it accepts the session. */
@@ -203,12 +203,12 @@ const hello = (ports: SessionPorts) =>
       ...engineIn(ports),
     };
     try {
-      const answer = await bus.request(
+      const response = await bus.request(
         subjects.agent(nodeId, 'hello'),
         body,
         helloLimitMs(failures),
       );
-      const reply = helloReplyFrom(answer);
+      const reply = helloReplyFrom(response);
       if (reply?.ok === true && !gate.isStale(reply)) return reply;
       const error = reply?.ok === false ? reply.error.message : 'stale or unknown answer';
       if (reply?.ok === false && reply.error.code === 'AlreadyExists') ports.onCloned?.(error);

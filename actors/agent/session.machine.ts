@@ -20,7 +20,7 @@ const describeEveryMs = 20_000;
 const describeLimitMs = searchMs.description;
 const fullSetLimitMs = 5_000;
 /** How long a hello waits for a new description, ms. It is then sent with the previous one, and the new one follows. */
-const describePatienceMs = 1_000;
+const describeWaitMs = 1_000;
 
 const connection = ({ event }: { event: Extract<SessionEvent, { type: 'bus' }> }) => event;
 const assigned = ({ event }: { event: Extract<SessionEvent, { type: 'assign' }> }) => event.assign;
@@ -83,7 +83,7 @@ export const sessionMachine = setup({
   delays: {
     backoff: 0,
     describeEvery: describeEveryMs,
-    describePatience: describePatienceMs,
+    describePatience: describeWaitMs,
     describeLimit: describeLimitMs,
     fullSetLimit: fullSetLimitMs,
   },

@@ -22,7 +22,7 @@ const paces = {
   starting: { firstMs: 200, maxMs: 5_000 },
   ready: { firstMs: 2_000, maxMs: 300_000 },
 } as const;
-const answerMs = 5_000;
+const requestTimeoutMs = 5_000;
 /** An unchanged report is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
@@ -40,11 +40,11 @@ export class SocketWatch {
   readonly #probes: Supervisor;
   #responses: readonly PortResponse[];
   /** The probes and the successor flag of the previous verdict, kept to detect changes. */
-  #named: unknown;
+  #lastProbeOrders: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
-  readonly #looked = new ChangeSignal();
-  readonly #poked = new ChangeSignal();
+  readonly #checked = new ChangeSignal();
+  readonly #wakeUp = new ChangeSignal();
   #last: TaskSockets | undefined;
   #changedAt: number;
   /** The leader's response to `#last`. Undefined until the leader has accepted that report. */
@@ -87,7 +87,7 @@ export class SocketWatch {
         log('sockets_not_read', { task: this.task.id, error }, 'warn');
         this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
-      this.#looked.notify();
+      this.#checked.notify();
       // An unresponsive task polls faster, because only a verdict informs it of its successor or of a new label.
       const isSilent = this.#responses.some(({ state, isNew }) => state !== 'given' && !isNew);
       const { isReady, mustWait } = this.#verdict ?? {};
@@ -100,7 +100,7 @@ export class SocketWatch {
         sameData(this.#responses, this.#last?.responses)
       )
         await untilDone(signal, (own) =>
-          Promise.race([this.#poked.next(own), pause(clock, ms, own)]),
+          Promise.race([this.#wakeUp.next(own), pause(clock, ms, own)]),
         );
     }
   }
@@ -109,14 +109,14 @@ export class SocketWatch {
    * Resolves when no rollout has to wait for the task, or its container has exited. A task that is not held back yet also ends the
    * wait if its sockets cannot be listed for `timeoutMs`.
    */
-  async passed(
-    patienceMs: number,
+  async waitUntilPassed(
+    timeoutMs: number,
     scope: AbortSignal,
   ): Promise<'passed' | 'exited' | { readonly error: string }> {
     while (!this.#hasExited && this.#verdict?.mustWait !== false) {
       const failure = this.#wasHeld ? undefined : this.#failure;
-      if (failure && this.#ports.clock.now() - failure.since >= patienceMs) return failure;
-      await this.#looked.next(scope);
+      if (failure && this.#ports.clock.now() - failure.since >= timeoutMs) return failure;
+      await this.#checked.next(scope);
       if (scope.aborted) throw abortedError();
     }
     return this.#hasExited ? 'exited' : 'passed';
@@ -125,7 +125,7 @@ export class SocketWatch {
   /** Checks the sockets and reports them at once. */
   refresh(): void {
     this.#verdict = undefined;
-    this.#poked.notify();
+    this.#wakeUp.notify();
   }
 
   get isClosed(): boolean {
@@ -163,15 +163,15 @@ export class SocketWatch {
     this.#verdict = await this.#report(sockets);
     this.#wasHeld = this.#verdict?.mustWait ?? this.#wasHeld;
     this.#wasReady ||= this.#verdict?.isReady === true;
-    if (this.#verdict) this.#follow(this.#verdict);
+    if (this.#verdict) this.#syncProbes(this.#verdict);
   }
 
   /** Runs a probe for each port that the leader names. Until then, the responses are those that an earlier agent has reported. */
-  #follow({ probes, hasSuccessor }: SocketsVerdict): void {
+  #syncProbes({ probes, hasSuccessor }: SocketsVerdict): void {
     if (probes === undefined) return;
     const { clock, log } = this.#ports;
-    const isNews = !sameData([probes, hasSuccessor], this.#named);
-    this.#named = [probes, hasSuccessor];
+    const isNews = !sameData([probes, hasSuccessor], this.#lastProbeOrders);
+    this.#lastProbeOrders = [probes, hasSuccessor];
     for (const [id, probe] of this.#probes.list())
       if (!probes.some(({ port }) => `${port}` === id))
         background(this.#probes.stop(id), log, 'task_hook_failed');
@@ -184,21 +184,25 @@ export class SocketWatch {
       this.#probes.start(`${response.port}`, probeMachine, () => ({
         clock,
         response,
-        ask: this.#ask.bind(this, response.port),
+        ask: this.#sendProbe.bind(this, response.port),
         onResponse: this.#onResponse.bind(this),
       }));
   }
 
   #onResponse(next: PortResponse): void {
     this.#responses = this.#responses.map((one) => (one.port === next.port ? next : one));
-    if (!sameData(this.#responses, this.#last?.responses)) this.#poked.notify();
+    if (!sameData(this.#responses, this.#last?.responses)) this.#wakeUp.notify();
   }
 
-  async #ask(port: number, isMalformed: boolean): Promise<ProbeResult> {
+  async #sendProbe(port: number, isMalformed: boolean): Promise<ProbeResult> {
     const { bus, nodeId } = this.#ports;
     const request = { taskId: this.task.id, port, isMalformed };
     const reply = relayReplyFrom(
-      await bus.request(subjects.agent(nodeId, 'serve'), request, limits.routeProbeMs + answerMs),
+      await bus.request(
+        subjects.agent(nodeId, 'serve'),
+        request,
+        limits.routeProbeMs + requestTimeoutMs,
+      ),
     );
     if (reply === undefined) throw new Error('no proxy has sent the probe');
     return reply.isClosed ? 'closed' : reply.isSilent ? 'silence' : 'response';
@@ -207,7 +211,7 @@ export class SocketWatch {
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {
     const { bus, nodeId } = this.#ports;
     const reply = await bus
-      .request(subjects.agent(nodeId, 'serve'), { taskId: this.task.id, sockets }, answerMs)
+      .request(subjects.agent(nodeId, 'serve'), { taskId: this.task.id, sockets }, requestTimeoutMs)
       .then(socketsReplyFrom, () => undefined);
     if (reply?.ok !== false) return reply;
     return ['InvalidArgument', 'NotFound'].includes(reply.error.code) ? accepted : undefined;

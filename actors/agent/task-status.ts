@@ -36,7 +36,7 @@ export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ende
  * @param state the furthest state that the leader or this agent knows
  * @param stop whether the task should end in any case
  */
-export function afterFind(found: FoundContainer, state: TaskState, stop: boolean): NextStep {
+export function nextStepFor(found: FoundContainer, state: TaskState, stop: boolean): NextStep {
   if (found.kind === 'running') {
     if (stop) return 'stopping';
     return isAdvance(state, 'running') ? 'starting' : 'running'; // `starting` waits until it is healthy

@@ -13,7 +13,7 @@ interface Known {
 export class TaskTemplates {
   readonly #known = new Map<string, Known>();
 
-  take(template: Template, generation: number): void {
+  add(template: Template, generation: number): void {
     const key = templateKey(template);
     const users = this.#known.get(key)?.users ?? 0;
     this.#known.set(key, { template, generation, users });

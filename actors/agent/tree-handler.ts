@@ -1,5 +1,5 @@
 import { fromCallback } from 'xstate';
-import { type TreeAnswer, type TreeRow, treeAskFrom } from '../../bus/tree-bodies.ts';
+import { type TreeResponse, type TreeRow, treeRequestFrom } from '../../bus/tree-bodies.ts';
 import { wireFault } from '../../bus/wire-fault.ts';
 import { Fault } from '../../domain/common/errors.ts';
 import { printableLine } from '../../domain/common/printable.ts';
@@ -8,11 +8,11 @@ import type { Registry, TreeLine } from '../../supervisors/registry.ts';
 import type { Message } from '../mailboxes.ts';
 
 /** Lists this node's actors. If there are more than `rowsMax`, those with the most restarts are kept. */
-export function treeOf(registry: Registry, now: number, rowsMax = Infinity): TreeAnswer {
+export function treeOf(registry: Registry, now: number, rowsMax = Infinity): TreeResponse {
   const lines = registry.tree();
   if (lines.length <= rowsMax) return { rows: lines.map((line) => rowOf(line, now)), left: 0 };
-  const kept = lines.toSorted((a, b) => b.restarts - a.restarts).slice(0, rowsMax);
-  const rows = kept
+  const selected = lines.toSorted((a, b) => b.restarts - a.restarts).slice(0, rowsMax);
+  const rows = selected
     .toSorted((a, b) => (a.address < b.address ? -1 : 1))
     .map((line) => rowOf(line, now));
   return { rows, left: lines.length - rows.length };
@@ -28,7 +28,7 @@ const rowOf = ({ since, lastError, ...line }: TreeLine, now: number): TreeRow =>
 export const treeHandlerLogic = fromCallback<Message, TreeHandlerInput>(
   ({ input: { registry, clock, wallNow }, receive }) => {
     receive(({ body, reply }) => {
-      const rowsMax = treeAskFrom(body);
+      const rowsMax = treeRequestFrom(body);
       reply?.(
         rowsMax === undefined
           ? malformed

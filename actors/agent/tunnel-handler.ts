@@ -1,11 +1,15 @@
-import type { FeedAnswer } from '../../bus/feed-bodies.ts';
-import { type TunnelAsk, tunnelAskFrom, type TunnelTarget } from '../../bus/tunnel-bodies.ts';
+import type { FeedResponse } from '../../bus/feed-bodies.ts';
+import {
+  type TunnelStreamRequest,
+  tunnelStreamRequestFrom,
+  type TunnelTarget,
+} from '../../bus/tunnel-bodies.ts';
 import { errorText, Fault } from '../../domain/common/errors.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { background } from '../../lib/report.ts';
 import type { ByteStream } from '../byte-stream.ts';
 import { FeedHandler, refusal } from './feed-handler.ts';
-import type { WriteAsk } from './feed.machine.ts';
+import type { WriteRequest } from './feed.machine.ts';
 import { Feed } from './feed.ts';
 import type { AgentPartPorts } from './ports/agent.ts';
 
@@ -15,14 +19,14 @@ export type Connect = (to: TunnelTarget | undefined) => Promise<ByteStream>;
 export interface TunnelHandlerPorts extends AgentPartPorts {
   readonly connect: Connect;
 }
-type Open = Extract<TunnelAsk, { readonly ask: 'open' }>;
+type Open = Extract<TunnelStreamRequest, { readonly ask: 'open' }>;
 
 /** Tunnels managers to this node's engine and its tasks' ports. That grants nothing new: they can already run any container here. */
 export const tunnelHandler = (ports: TunnelHandlerPorts): FeedHandler<Open> =>
   new FeedHandler(ports, {
     name: 'tunnel',
     max: limits.tunnelsMax,
-    askFrom: tunnelAskFrom,
+    parseRequest: tunnelStreamRequestFrom,
     open: ({ to }, scope) => {
       const ready = ports.connect(to);
       const close = (): void =>
@@ -39,7 +43,7 @@ export const tunnelHandler = (ports: TunnelHandlerPorts): FeedHandler<Open> =>
         feed,
         read: (onFirst) =>
           background(feed.fill(incomingOf(ready), faultOf, onFirst), ports.log, 'tunnel_not_read'),
-        write: (ask) => background(writer.take(ask), ports.log, 'tunnel_not_written'),
+        write: (request) => background(writer.take(request), ports.log, 'tunnel_not_written'),
       };
     },
   });
@@ -55,23 +59,23 @@ class Writer {
   readonly #to: Promise<ByteStream>;
   readonly #wallNow: () => number;
   #seq = 0;
-  #last: Promise<FeedAnswer> | undefined;
+  #last: Promise<FeedResponse> | undefined;
 
   constructor(to: Promise<ByteStream>, wallNow: () => number) {
     this.#to = to;
     this.#wallNow = wallNow;
   }
 
-  async take({ seq, data, end, reply }: WriteAsk): Promise<void> {
+  async take({ seq, data, end, reply }: WriteRequest): Promise<void> {
     if (seq === this.#seq + 1) {
       this.#seq = seq;
       this.#last = this.#write(data, end);
     }
-    const answer = seq === this.#seq ? await this.#last : undefined;
-    reply(answer ?? refusal('NotFound', 'a previous piece is missing'));
+    const response = seq === this.#seq ? await this.#last : undefined;
+    reply(response ?? refusal('NotFound', 'a previous piece is missing'));
   }
 
-  async #write(data: Uint8Array, end: boolean): Promise<FeedAnswer> {
+  async #write(data: Uint8Array, end: boolean): Promise<FeedResponse> {
     try {
       const stream = await this.#to;
       if (data.length > 0) await stream.write(data);

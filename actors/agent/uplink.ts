@@ -5,13 +5,13 @@ import { type Heartbeat, statusReplyFrom } from '../../bus/protocol.ts';
 import { type AgentVerb, subjects } from '../../bus/subjects.ts';
 import { faultOf } from '../../bus/wire-fault.ts';
 import type {
-  DependencyAnswer,
-  DependencyAsk,
+  DependencyResponse,
+  DependencyRequest,
 } from '../../domain/orchestration/sessions/dependency.ts';
 import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import { daemonFault } from '../../domain/common/errors.ts';
 import type { Task } from '../../domain/model/objects.ts';
-import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../../domain/orchestration/network/attachable.ts';
 import { clusterNetworks, localNetworks, pluginAddressOn } from '../../domain/spec/networks.ts';
 import { backoffMs } from '../../lib/async.ts';
 import { type Clock, pause, timeoutOn } from '../../lib/clock.ts';
@@ -43,15 +43,15 @@ export const retryPauseMs = (failures: number, random: number): number =>
   backoffMs(backoff, failures, random);
 
 /** Sends a message to the leader. Returns undefined if it was accepted, and otherwise the error. Never rejects. */
-export async function refusalOf(
+export async function sendToLeader(
   { bus, nodeId }: RequestPorts,
   verb: AgentVerb,
   body: object,
   timeoutMs: number,
 ): Promise<unknown> {
   try {
-    const answer = await bus.request(subjects.agent(nodeId, verb), body, timeoutMs);
-    const reply = statusReplyFrom(answer);
+    const response = await bus.request(subjects.agent(nodeId, verb), body, timeoutMs);
+    const reply = statusReplyFrom(response);
     if (reply?.ok === true) return undefined;
     return reply === undefined ? 'unknown answer' : faultOf(reply.error);
   } catch (error) {
@@ -61,34 +61,39 @@ export async function refusalOf(
 
 /** Notifies the leader that the node leaves. Never rejects. */
 export const notifyLeave = (ports: UplinkPorts): Promise<void> =>
-  say(ports, 'leave', {}, { answerMs: 1_500, wholeMs: 5_000, notTaken: 'leave_not_taken' });
+  notifyWithRetry(
+    ports,
+    'leave',
+    {},
+    { timeoutMs: 1_500, wholeMs: 5_000, notTaken: 'leave_not_taken' },
+  );
 
 /** Notifies the leader that the daemon is stopping. It gives up soon, because a service manager waits for the exit. Never rejects. */
 export const notifyStop = (ports: UplinkPorts): Promise<void> =>
-  say(ports, 'beat', { session: '', stops: true } satisfies Heartbeat, {
+  notifyWithRetry(ports, 'beat', { session: '', stops: true } satisfies Heartbeat, {
     // a new leader ignores it until it has the lease
-    answerMs: 300,
+    timeoutMs: 300,
     wholeMs: 2_000,
     notTaken: 'stop_not_taken',
   });
 
 /** Sends a message until the leader has recorded it or `wholeMs` has passed, because there may be no leader for a moment. */
-async function say(
+async function notifyWithRetry(
   ports: UplinkPorts,
   verb: AgentVerb,
   body: object,
-  { answerMs, wholeMs, notTaken }: { answerMs: number; wholeMs: number; notTaken: string },
+  { timeoutMs, wholeMs, notTaken }: { timeoutMs: number; wholeMs: number; notTaken: string },
 ): Promise<void> {
   const { clock, random, log } = ports;
   const until = clock.now() + wholeMs;
-  const unended = new AbortController().signal;
+  const neverAborted = new AbortController().signal;
   for (let failures = 1; ; failures++) {
-    const error = await refusalOf(ports, verb, body, answerMs);
+    const error = await sendToLeader(ports, verb, body, timeoutMs);
     if (error === undefined) return;
     const waitMs = retryPauseMs(failures, random());
     if (clock.now() + waitMs >= until)
       return log(notTaken, { error: shortErrorText(error) }, 'warn');
-    await pause(clock, waitMs, unended);
+    await pause(clock, waitMs, neverAborted);
   }
 }
 
@@ -103,12 +108,12 @@ export async function requestAttachment(
   { nodeId, bus, clock }: RequestPorts,
   netplane: Netplane,
   makeLocal: (task: Task, scope: AbortSignal) => Promise<readonly string[]>,
-  { dns: DNSConfig = {}, ...ask }: AttachAsk,
+  { dns: DNSConfig = {}, ...request }: AttachRequest,
 ): Promise<ContainerPlace> {
-  const answer = await bus
-    .request(subjects.agent(nodeId, 'attach'), ask, attachMs.leader)
+  const response = await bus
+    .request(subjects.agent(nodeId, 'attach'), request, attachMs.leader)
     .catch(() => undefined);
-  const reply = attachReplyFrom(answer);
+  const reply = attachReplyFrom(response);
   if (reply === undefined)
     throw daemonFault('Unavailable', 'no manager responded; try again when there is a leader');
   if (!reply.ok) throw faultOf(reply.error);
@@ -144,20 +149,20 @@ const dependencyMs = { answer: 10_000, retry: 1_000 } as const;
  */
 export async function fetchDependency(
   { bus, nodeId, clock }: RequestPorts,
-  ask: DependencyAsk,
+  request: DependencyRequest,
   name: string,
   scope: AbortSignal,
   onWait?: (reason: string) => void,
-): Promise<DependencyAnswer> {
+): Promise<DependencyResponse> {
   for (;;) {
-    const answer = await bus
-      .request(subjects.agent(nodeId, 'dependency'), ask, dependencyMs.answer)
+    const response = await bus
+      .request(subjects.agent(nodeId, 'dependency'), request, dependencyMs.answer)
       .catch(() => undefined);
-    const reply = dependencyReplyFrom(answer);
+    const reply = dependencyReplyFrom(response);
     if (reply?.ok === true) return reply;
     if (reply?.error.reason === 'driver-failed') throw new EngineError(reply.error.message, false);
     if (reply?.error.code === 'NotFound')
-      throw new EngineError(`${ask.kind} ${name} is gone`, false);
+      throw new EngineError(`${request.kind} ${name} is gone`, false);
     if (reply?.error.code === 'Unavailable') onWait?.(reply.error.message);
     await pause(clock, dependencyMs.retry, scope);
     if (scope.aborted) throw abortedError();

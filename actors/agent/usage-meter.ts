@@ -5,7 +5,7 @@ import { Queue } from '../../lib/async.ts';
 import { type Clock, pause, tick, timeoutOn } from '../../lib/clock.ts';
 import { inScope, untilDone } from '../../lib/scopes.ts';
 import type { ContainerUsage, Executor } from './ports/executor.ts';
-import { between } from './usage.ts';
+import { usageBetween } from './usage.ts';
 
 export interface MeterPorts {
   readonly clock: Clock;
@@ -98,7 +98,7 @@ export class UsageMeter {
       );
       const last = this.#validSample(task.id)?.reading;
       const memory = reading.statsMemoryBytes ?? reading.memoryBytes;
-      const used = last && { cpu: between(last, reading).cpu, memory };
+      const used = last && { cpu: usageBetween(last, reading).cpu, memory };
       this.#samples.set(task.id, { at: clock.now(), reading, ...(used && { used }) });
     } catch {
       // The container is not running, or the engine is unavailable.

@@ -5,7 +5,7 @@ import { limits } from '../../domain/common/limits.ts';
 import type { Task } from '../../domain/model/objects.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { scaleEveryMs } from '../../domain/orchestration/planners/autoscale.ts';
-import { figureIn } from '../../domain/spec/figure.ts';
+import { metricValueIn } from '../../domain/spec/custom-metric.ts';
 import { placementOf } from '../../domain/spec/labels/read.ts';
 import { isMeasured, type LoadSource, loadSourceOf } from '../../domain/spec/labels/scale.ts';
 import { Queue } from '../../lib/async.ts';
@@ -13,7 +13,7 @@ import { pause } from '../../lib/clock.ts';
 import type { UplinkPorts } from './ports/agent.ts';
 import { abortedError, type ContainerUsage, type Executor } from './ports/executor.ts';
 import type { ServiceClients } from './ports/networks.ts';
-import type { Probe, ProbeAnswer } from './probe-handler.ts';
+import type { Probe, ProbeResponse } from './probe-handler.ts';
 
 export interface UsagePorts extends Pick<UplinkPorts, 'nodeId' | 'bus' | 'clock'> {
   readonly usage: NonNullable<Executor['usage']>;
@@ -46,8 +46,8 @@ async function reportEach(
   let countedBefore: Iterable<string> = [];
   for (; !scope.aborted; await pause(clock, scaleEveryMs, scope)) {
     const [now, loads, counts] = await Promise.all([
-      usages(ports, running(), scope),
-      loadsOf(ports, running(), scope),
+      readUsages(ports, running(), scope),
+      readCustomMetrics(ports, running(), scope),
       // After a failure no counts are sent, and the leader treats them as missing.
       ports.clients?.connections().catch(() => undefined),
     ]);
@@ -56,18 +56,18 @@ async function reportEach(
       const [last, usage, load] = [before.get(id), now.get(id), loads.get(id)];
       // CPU usage needs two readings.
       if (usage !== undefined && last === undefined) return [];
-      const used = usage && last ? between(last, usage) : { cpu: 0, memory: 0 };
+      const used = usage && last ? usageBetween(last, usage) : { cpu: 0, memory: 0 };
       return [{ id, ...used, ...load }];
     });
     before = now;
-    const connections = counts && changed(counts, countedBefore);
+    const connections = counts && connectionCounts(counts, countedBefore);
     countedBefore = [...(counts ?? [])].flatMap(([id, open]) => (open > 0 ? id : []));
     for (const report of reportsOf({ tasks, ...(connections && { connections }) })) publish(report);
   }
 }
 
 /** Returns the connection counts, with a 0 for services that had connections last time. The leader would otherwise keep the old count. */
-const changed = (
+const connectionCounts = (
   counts: ReadonlyMap<string, number>,
   before: Iterable<string>,
 ): NonNullable<UsageReport['connections']> =>
@@ -90,23 +90,23 @@ function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport>
 }
 
 /** Reports whether managers need the resource usage of the service's tasks. */
-const isRead = (labels: Labels): boolean => isMeasured(labels) || placementOf(labels) === 'use';
+const needsUsage = (labels: Labels): boolean => isMeasured(labels) || placementOf(labels) === 'use';
 
 /** Returns the average number of CPUs in use between two readings, and the memory in use at the second. */
-export const between = (last: ContainerUsage, { at, cpuMs, memoryBytes }: ContainerUsage) => ({
+export const usageBetween = (last: ContainerUsage, { at, cpuMs, memoryBytes }: ContainerUsage) => ({
   cpu: at > last.at ? Math.max(0, cpuMs - last.cpuMs) / (at - last.at) : 0,
   memory: memoryBytes,
 });
 
 /** Reads the usage of tasks, by task ID. Tasks that cannot be read are left out, and the leader treats their usage as missing. */
-async function usages(
+async function readUsages(
   { usage }: UsagePorts,
   tasks: readonly Task[],
   scope: AbortSignal,
 ): Promise<ReadonlyMap<string, ContainerUsage>> {
   const found = new Map<string, ContainerUsage>();
   for (const task of tasks) {
-    if (scope.aborted || !isRead(task.serviceLabels)) continue;
+    if (scope.aborted || !needsUsage(task.serviceLabels)) continue;
     const used = await usage(task, scope).catch(() => undefined);
     if (used !== undefined) found.set(task.id, used);
   }
@@ -115,15 +115,15 @@ async function usages(
 
 type Load = Pick<UsageReport['tasks'][number], 'load' | 'loadError'>;
 
-function loadIn({ status, text }: ProbeAnswer, { metric }: LoadSource): Load {
+function loadIn({ status, text }: ProbeResponse, { metric }: LoadSource): Load {
   if (status !== 200) return { loadError: `status ${status}` };
-  const load = figureIn(text, metric);
+  const load = metricValueIn(text, metric);
   if (load !== undefined) return { load };
   return { loadError: metric === undefined ? 'not a number' : `no metric ${metric}` };
 }
 
 /** Reads custom metrics, by task ID. A metric that describes the whole service is read through only one of its tasks. */
-async function loadsOf(
+async function readCustomMetrics(
   { probe }: UsagePorts,
   tasks: readonly Task[],
   scope: AbortSignal,
@@ -131,17 +131,18 @@ async function loadsOf(
   const found = new Map<string, Load>();
   if (probe === undefined) return found;
   const turns = new Queue(limits.probesMax, abortedError);
-  const asked = new Set<string>();
-  const answers = tasks.map(async ({ id, serviceId, serviceLabels }) => {
+  const queriedServices = new Set<string>();
+  const queries = tasks.map(async ({ id, serviceId, serviceLabels }) => {
     const source = loadSourceOf(serviceLabels);
-    if (source === undefined || (source.ownPort === undefined && asked.has(serviceId))) return;
-    asked.add(serviceId);
+    if (source === undefined || (source.ownPort === undefined && queriedServices.has(serviceId)))
+      return;
+    queriedServices.add(serviceId);
     const load = await turns
       .run(() => probe(id, source), scope)
-      .then((answer) => loadIn(answer, source))
+      .then((response) => loadIn(response, source))
       .catch((error: unknown) => ({ loadError: errorText(error) }));
     found.set(id, load);
   });
-  await Promise.allSettled(answers);
+  await Promise.allSettled(queries);
   return found;
 }

@@ -71,8 +71,8 @@ export class Worker {
   #onEmpty: () => void = () => undefined;
   readonly #templates = new TaskTemplates();
   /** The tasks of the full set that is being received. */
-  #set: Set<string> | undefined;
-  #hasSet = false;
+  #fullSet: Set<string> | undefined;
+  #hasFullSet = false;
   #sweeping = false;
   #sweepAgain = false;
 
@@ -100,26 +100,26 @@ export class Worker {
   /** Applies one part of the assignments, in the order of their numbers. Throws if a previous part is missing. */
   apply(assign: Assign): void {
     const { seq, full, more, generation, templates, put, ended, remove, traces } = assign;
-    if (full && seq === 1) this.#set = new Set();
-    for (const template of templates) this.#templates.take(template, generation);
+    if (full && seq === 1) this.#fullSet = new Set();
+    for (const template of templates) this.#templates.add(template, generation);
     for (const task of put)
       this.#put(taskFrom(task, this.#templates.of(task)), full, true, traces?.[task.id]);
     for (const task of ended) this.#put(endedTaskFrom(task), full, false);
     for (const id of remove) {
-      this.#set?.delete(id);
+      this.#fullSet?.delete(id);
       const entry = this.#entries.get(id);
       if (entry !== undefined) this.#drop(entry);
     }
-    if (full && !more) this.#endSet();
+    if (full && !more) this.#finishFullSet();
     if (!full) for (const { id, isEvidence } of ended) if (isEvidence) this.#release(id);
   }
 
   /** Drops the tasks that the full set did not contain. */
-  #endSet(): void {
+  #finishFullSet(): void {
     for (const entry of this.#entries.values())
-      if (this.#set?.has(entry.task.id) === false) this.#drop(entry);
-    this.#set = undefined;
-    this.#hasSet = true;
+      if (this.#fullSet?.has(entry.task.id) === false) this.#drop(entry);
+    this.#fullSet = undefined;
+    this.#hasFullSet = true;
     // Only now do the hooks know what the other tasks use.
     for (const id of this.keptTaskIds()) this.#release(id);
     background(this.#sweep(), this.#ports.log, 'orphans_not_removed');
@@ -128,7 +128,7 @@ export class Worker {
   /** Frees everything of a kept failed task but its container, such as its secret files and its local networks. */
   #release(id: string): void {
     const { hooks, log } = this.#ports;
-    const released = this.#insist('task_hook_failed', { task: id }, () => hooks.removed(id));
+    const released = this.#retry('task_hook_failed', { task: id }, () => hooks.removed(id));
     background(released, log, 'task_hook_failed');
   }
 
@@ -171,7 +171,7 @@ export class Worker {
     const uses = ({ task }: Entry): boolean =>
       this.#actors.get(task.id) !== undefined &&
       task.volumes?.some((one) => one.id === id) === true;
-    return !this.#hasSet || [...this.#entries.values()].some(uses);
+    return !this.#hasFullSet || [...this.#entries.values()].some(uses);
   }
 
   /** Stops all tasks and removes their containers. Resolves when all are removed. */
@@ -184,7 +184,7 @@ export class Worker {
   }
 
   #put(task: Task, full: boolean, isWhole: boolean, traceparent?: string): void {
-    this.#set?.add(task.id);
+    this.#fullSet?.add(task.id);
     const entry = this.#entries.get(task.id);
     if (entry === undefined) return this.#add(task, full, isWhole, traceparent);
     const known = entry.task;
@@ -201,7 +201,7 @@ export class Worker {
       isAdvance(status.state, entry.status.state) || lacksUnnamedVolumes(status, entry.status);
     if (full && (isBehind || hasOtherHealth)) this.#ports.reporter.report(task.id, entry.status);
     if (full && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
-    if (known.desired !== task.desired) this.#desire(task);
+    if (known.desired !== task.desired) this.#sendDesiredState(task);
   }
 
   #add(task: Task, full: boolean, isWhole: boolean, traceparent?: string): void {
@@ -233,7 +233,7 @@ export class Worker {
     if (isTerminal(task.status.state)) this.#stop(entry);
   }
 
-  #desire(task: Task): void {
+  #sendDesiredState(task: Task): void {
     const event = desireEvent(task.desired);
     if (event !== undefined) this.#actors.get(task.id)?.send(event);
   }
@@ -246,7 +246,7 @@ export class Worker {
     const entry = this.#entries.get(id);
     if (entry !== undefined) {
       entry.status = status;
-      this.#note(entry.task, status);
+      this.#logStatus(entry.task, status);
       if (taskStateRank[status.state] >= taskStateRank.running) {
         entry.span?.end(status.err);
         entry.span = undefined;
@@ -256,7 +256,7 @@ export class Worker {
   }
 
   /** Logs which task runs in which container, and how it ended. */
-  #note(task: Task, { state, err, container }: TaskStatus): void {
+  #logStatus(task: Task, { state, err, container }: TaskStatus): void {
     const event = state === 'running' ? 'task_running' : isTerminal(state) ? 'task_ended' : '';
     if (event === '') return;
     // the status of a task that runs or has completed carries its warnings in `err`
@@ -323,7 +323,7 @@ export class Worker {
   }
 
   #removeContainer({ task, controller }: Entry): Promise<boolean> {
-    return this.#insist('container_not_removed', { task: task.id }, async (scope) => {
+    return this.#retry('container_not_removed', { task: task.id }, async (scope) => {
       await this.#operations.run(() => controller.remove(scope), scope);
       await this.#ports.hooks.removed(task.id);
     });
@@ -337,7 +337,7 @@ export class Worker {
     try {
       while (this.#sweepAgain && !this.#ports.scope.aborted) {
         this.#sweepAgain = false;
-        await this.#insist('orphans_not_removed', {}, (scope) => this.#removeOrphans(scope));
+        await this.#retry('orphans_not_removed', {}, (scope) => this.#removeOrphans(scope));
       }
     } finally {
       this.#sweeping = false;
@@ -364,7 +364,7 @@ export class Worker {
   }
 
   /** Retries an operation, and waits while the engine is unavailable. Resolves with false after too many other failures. */
-  async #insist(
+  async #retry(
     event: string,
     fields: { readonly task?: string },
     run: (scope: AbortSignal) => Promise<void>,

@@ -21,7 +21,7 @@ export const isLostLeadership = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'lost-leadership';
 
 /** Returns the fault for a command whose outcome is unknown, because the leader did not reply in time. The text is Swarm's. */
-export const noAnswer = (): Fault =>
+export const noResponse = (): Fault =>
   new Fault('DeadlineExceeded', 'context deadline exceeded', 'manager', 'no-answer');
 
 /** Returns the fault for a request that does not fit into a message or record. Nothing was done. The text is Swarm's. */

@@ -5,7 +5,7 @@ import type { Destination } from '../../domain/monitoring/alert-targets/target.t
 import type { KnownState } from '../../domain/monitoring/problems/problem.ts';
 import type { SecretRequest } from '../../domain/orchestration/sessions/secret-request.ts';
 import type { CommandContext, NetworkPlugin } from '../../domain/interface/commands/command.ts';
-import type { Room } from '../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../domain/common/disk-space.ts';
 import type { Cluster, LogForm, Network } from '../../domain/model/objects.ts';
 import type { AcmeAccount, AcmeSettings, Registration } from '../../domain/model/proxy.ts';
 import type { Labels } from '../../domain/model/spec.ts';
@@ -36,7 +36,7 @@ export interface NetworkDrivers {
 }
 
 /** The arguments of a CSI controller call. `node` is the plugin's ID of the node, or '' for steps without one. */
-export interface VolumeAsk {
+export interface VolumeRequest {
   readonly volume: ClusterVolume;
   readonly secrets: Labels;
   readonly node: string;
@@ -46,7 +46,7 @@ export interface VolumeAsk {
 export interface VolumeControllers {
   run(
     step: Exclude<VolumeStep['do'], 'leave'>,
-    ask: VolumeAsk,
+    request: VolumeRequest,
     scope: AbortSignal,
   ): Promise<StepResult>;
 }
@@ -82,7 +82,7 @@ export interface ManagerOptions extends Runtime {
   readonly recoveryStore?: () => Promise<RecoveryStore>;
   readonly sendAlert?: (to: Destination, message: Envelope) => Promise<Delivery>;
   /** Returns what only this manager knows about its state directory and its certificate. */
-  readonly ownFigures?: () => Promise<Pick<KnownState, 'disk' | 'certificates' | 'writeError'>>;
+  readonly ownMetrics?: () => Promise<Pick<KnownState, 'disk' | 'certificates' | 'writeError'>>;
   /** The secret driver plugins. If absent, secrets cannot use drivers. */
   readonly secretDrivers?: SecretDrivers;
   /** The Docker network plugins. If absent, networks cannot use them. */
@@ -94,7 +94,7 @@ export interface ManagerOptions extends Runtime {
   /** The number of records between two checkpoints of the journal. Defaults to `limits.checkpointEveryRecords`. */
   readonly checkpointEvery?: number;
   /** Returns the level of free space on this manager's disk. If absent, there is always enough. */
-  readonly diskRoom?: () => Room;
+  readonly diskRoom?: () => FreeSpaceLevel;
   /** Returns why this manager's nats-server has stopped writing, if it has. */
   readonly writeError?: () => KnownState['writeError'];
   /** Where the leader's actors are reached. */

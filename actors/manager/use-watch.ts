@@ -8,7 +8,7 @@ import {
   expectedOf,
   type NodeUse,
   type RealUse,
-  usedAtFirst,
+  initialUtilization,
 } from '../../domain/orchestration/scheduler/real-use.ts';
 import { SmoothedReports } from '../../domain/orchestration/scheduler/smoothed-reports.ts';
 import { placementOf } from '../../domain/spec/labels/read.ts';
@@ -93,7 +93,10 @@ export class UseWatch implements RealUse {
     const node = replica.store.node(nodeId);
     if (node === undefined) return;
     const expected = expectedOf(node, replica.store.tasksOfNode(nodeId));
-    this.#nodes.add(nodeId, { used, expected }, clock.now(), { used: usedAtFirst, expected });
+    this.#nodes.add(nodeId, { used, expected }, clock.now(), {
+      used: initialUtilization,
+      expected,
+    });
   }
 
   /** Stores a node's usage report. Entries for other nodes' tasks are ignored. */

@@ -23,7 +23,7 @@ export class Awaitable<T> {
   }
 
   /** Makes waiting callers read their timeout again, because it may have become shorter. */
-  reconsider(): void {
+  recheckTimeouts(): void {
     this.#changes.notify();
   }
 
@@ -36,10 +36,10 @@ export class Awaitable<T> {
    * Resolves with the value as soon as there is one. Rejects with Docker's 503 text after the timeout.
    * @param timeoutMs returns the timeout; it is called again at the end, because a change that began meanwhile may take longer
    */
-  async up(patienceMs: () => number): Promise<T> {
+  async waitUntilSet(timeoutMs: () => number): Promise<T> {
     const began = this.#clock.now();
     while (this.#current === undefined) {
-      const leftMs = patienceMs() - (this.#clock.now() - began);
+      const leftMs = timeoutMs() - (this.#clock.now() - began);
       if (leftMs <= 0) throw daemonFault('Unavailable', dockerTexts.preparing);
       await this.#changes.pause(this.#clock, leftMs);
     }

@@ -3,7 +3,7 @@ import type { Applied } from '../../domain/store/changes.ts';
 import { aborted } from '../../lib/clock.ts';
 import { asyncChild } from '../../supervisors/run.ts';
 import type { Supervisor } from '../../supervisors/supervisor.ts';
-import { grow, type Part, trees } from '../../supervisors/trees.ts';
+import { childSpecsOf, type Part, trees } from '../../supervisors/trees.ts';
 import type { Agent } from '../agent/agent.ts';
 import type { Manager } from '../manager/manager.ts';
 import { ClonedNode, runAgent } from './agent/agent-part.ts';
@@ -11,11 +11,11 @@ import { Awaitable } from './awaitable.ts';
 import { isManager, type NodeIdentity } from './identity.ts';
 import { managerParts } from './manager/manager-part.ts';
 import { OwnManager } from './manager/own-manager.ts';
-import { beingMadeAnew, contradicted, rolledBack } from './manager/start-check/starts.ts';
+import { resyncMessage, divergenceMessage, archivedMessage } from './manager/start-check/starts.ts';
 import type { Issued } from './membership/certificate/issued.ts';
 import {
   type CertificateDisk,
-  complaintOf,
+  expiryWarningOf,
   renewalPart,
 } from './membership/certificate/node-renewal.ts';
 import type { MembershipEvent } from './membership/membership.machine.ts';
@@ -71,7 +71,7 @@ export class NodeParts {
       emit: (event) => {
         if (event.type === 'part.failed') {
           onFailure?.(event.error);
-          this.running.reconsider();
+          this.running.recheckTimeouts();
         }
         emit(event);
       },
@@ -113,7 +113,7 @@ export class NodeParts {
   }
 
   #grow(parts: Readonly<Partial<Record<ChildId, Part>>>): void {
-    this.#options.supervisor.startAll(grow(trees.daemon, parts));
+    this.#options.supervisor.startAll(childSpecsOf(trees.daemon, parts));
   }
 
   async remove(): Promise<void> {
@@ -127,14 +127,14 @@ export class NodeParts {
   }
 
   /** Returns why this manager serves no requests and will not recover by itself, or '' if nothing blocks it. */
-  held({ unsupported }: Pick<NodeStatus, 'unsupported'>): string {
+  blockedReason({ unsupported }: Pick<NodeStatus, 'unsupported'>): string {
     if (this.#manager === undefined) return '';
     if (unsupported !== '') return unsupported;
     const { starts, identity } = this.#manager;
-    const { hold, aside } = starts;
-    if (hold?.kind === 'contradiction') return contradicted(hold.why);
-    return aside !== undefined && identity.joining === true
-      ? `${rolledBack(aside)} ${beingMadeAnew}`
+    const { hold, archivedState } = starts;
+    if (hold?.kind === 'contradiction') return divergenceMessage(hold.why);
+    return archivedState !== undefined && identity.joining === true
+      ? `${archivedMessage(archivedState)} ${resyncMessage}`
       : '';
   }
 
@@ -149,11 +149,11 @@ export class NodeParts {
   }
 
   /** Returns why the certificate does not work, or '' if it does. */
-  certificateComplaint(): string {
+  certificateWarning(): string {
     const { wallNow } = this.#options.ports;
     return this.#certificates === undefined
       ? ''
-      : complaintOf(this.#certificates.held(), wallNow());
+      : expiryWarningOf(this.#certificates.held(), wallNow());
   }
 
   #renewal(identity: NodeIdentity): Part {

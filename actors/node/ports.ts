@@ -37,7 +37,7 @@ export interface NodeDisk
 }
 
 /** A cluster whose keys and certificates are on the disk, and of which nothing runs yet. */
-export interface DrawnCluster {
+export interface PreparedCluster {
   readonly identity: NodeIdentity;
   /** Returns the log's first transaction. Rejects if the engine cannot be described. */
   readonly firstObjects: () => Promise<readonly Change[]>;
@@ -46,9 +46,9 @@ export interface DrawnCluster {
 /** The ways into a swarm. Errors for the client are `Fault`s with Docker's texts. */
 export interface SwarmEntrances {
   /** Returns the node's addresses from the client's request, with `before` as the defaults. */
-  addresses(asked: InitRequest | JoinRequest, before?: OwnAddresses): Promise<OwnAddresses>;
+  addresses(request: InitRequest | JoinRequest, before?: OwnAddresses): Promise<OwnAddresses>;
   /** Generates and stores the keys and certificates of a new cluster. */
-  draw(request: InitRequest): Promise<DrawnCluster>;
+  prepareCluster(request: InitRequest): Promise<PreparedCluster>;
   /** Returns the error that the client receives for an init that failed. */
   initFault(error: unknown): unknown;
   /** Opens the manager's keys. Returns what is wrong with the unlock key; undefined for nothing. */
@@ -56,7 +56,7 @@ export interface SwarmEntrances {
   /** Begins a generation of this manager alone, from its own state. Returns the node's identity in it. */
   force(identity: NodeIdentity): Promise<NodeIdentity>;
   /** Archives the files of a generation of the state log. */
-  putAside(generation: number): void;
+  archiveGeneration(generation: number): void;
   /** Applies the client's request to the cluster that exists. */
   forcedChanges(view: View, identity: NodeIdentity, request: InitRequest): readonly Change[];
   join(request: JoinRequest, advertiseHost: string): JoinAttempt<Joined>;
@@ -75,7 +75,7 @@ export interface NodePorts extends Omit<Runtime, 'report'> {
   /** Requests a new certificate from the manager whose join listener is at `addr`. Rejects with its `Fault`. */
   renew(addr: string, request: string, scope: AbortSignal): Promise<Issued>;
   /** Returns a warning about this machine for the user, or '' for none. */
-  complaint(): string;
+  hostWarning(): string;
   /** Ends the daemon, which cannot continue; its next start begins from the disk. */
   readonly fail: (error: unknown) => void;
   readonly registry: Registry;

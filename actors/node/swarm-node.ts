@@ -7,7 +7,7 @@ import type { PinnedImage } from '../../domain/orchestration/images/offer.ts';
 import type { LocalState } from '../../domain/managers/membership/local-state.ts';
 import type { LogStatus } from '../../domain/managers/membership/log-status.ts';
 import type { InitRequest, JoinRequest } from '../../domain/managers/membership/requests.ts';
-import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../../domain/orchestration/network/attachable.ts';
 import { type RealUse, unknownUse } from '../../domain/orchestration/scheduler/real-use.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { NodePath } from '../../domain/volumes/discovery/directory-checks.ts';
@@ -23,7 +23,7 @@ import type { Reach } from '../mailboxes.ts';
 import { isNoLeader, noLeader } from '../manager/faults.ts';
 import { watchLoads } from '../manager/loads.ts';
 import type { Manager } from '../manager/manager.ts';
-import { ImageNames, type MeantImages } from '../manager/remote/image-names.ts';
+import { ImageNames, type ResolvedImages } from '../manager/remote/image-names.ts';
 import { findImage, nodesWithImages } from '../manager/remote/image-search.ts';
 import {
   type ImagesOfNode,
@@ -49,19 +49,19 @@ import { isManager } from './identity.ts';
 import { renewalAddress } from './membership/certificate/renewal.machine.ts';
 import type { MembershipChange } from './membership/changes.ts';
 import {
-  joinPatienceMs,
+  joinTimeoutMs,
   type MembershipEvent,
   type membershipMachine,
   provideMembership,
 } from './membership/membership.machine.ts';
 import { OwnIdentity } from './membership/own-identity.ts';
 import {
-  arrivalComplaint,
+  arrivalWarning,
   hasArrived,
   hasManagerFailed,
   type NodeStatus,
 } from './membership/status.ts';
-import { firstSessionMs, NodeSteps, startPatienceMs } from './membership/steps.ts';
+import { firstSessionMs, NodeSteps, startTimeoutMs } from './membership/steps.ts';
 import { dockerTexts, leaveWarning } from './membership/swarm-texts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { NodePorts } from './ports.ts';
@@ -69,9 +69,9 @@ import { reachOf } from './reach.ts';
 import { probeTunnelOn, trafficModeOn } from '../manager/remote/encryption.ts';
 
 /** How long a request waits for a manager that does not run, ms. */
-const managerPatienceMs = { request: 5_000, changing: 30_000 } as const;
+const managerTimeoutMs = { request: 5_000, changing: 30_000 } as const;
 /** How long to wait for the node's session, ms. A node without a working engine gets none, but can still be a manager. */
-const sessionPatienceMs = 10_000;
+const sessionTimeoutMs = 10_000;
 
 interface Reply {
   readonly resolve: (result: unknown) => void;
@@ -175,9 +175,9 @@ export class SwarmNode {
     return this.#membership.actor.getSnapshot().hasTag(tag);
   }
   /** Waits until the node's status meets a condition. Rejects after the timeout. */
-  async #until(isSo: (status: NodeStatus) => boolean, patienceMs: number): Promise<void> {
-    const signal = timeoutOn(this.#ports.clock, patienceMs);
-    await waitFor(this.#membership.actor, ({ context }) => isSo(context.status), { signal });
+  async #until(isMet: (status: NodeStatus) => boolean, timeoutMs: number): Promise<void> {
+    const signal = timeoutOn(this.#ports.clock, timeoutMs);
+    await waitFor(this.#membership.actor, ({ context }) => isMet(context.status), { signal });
   }
 
   local(): LocalState {
@@ -186,7 +186,7 @@ export class SwarmNode {
     const status = this.#status;
     // This is called for every ping, so the fields that read files are lazy.
     const error = (): string =>
-      isLocked ? dockerTexts.locked : (joining?.error ?? this.#complaint(status));
+      isLocked ? dockerTexts.locked : (joining?.error ?? this.#warning(status));
     const remoteManagers = (): LocalState['remoteManagers'] =>
       joining?.request.remoteAddrs.map((addr) => ({ nodeId: '', addr })) ?? this.#own.managers();
     return {
@@ -212,15 +212,15 @@ export class SwarmNode {
   }
 
   /** Returns the most important warning for the user, or '' for none. */
-  #complaint(status: NodeStatus): string {
+  #warning(status: NodeStatus): string {
     const buses = () => this.#ports.disk.managers().map(({ bus }) => bus);
     return (
-      this.#parts.held(status) ||
+      this.#parts.blockedReason(status) ||
       status.joinError ||
       Object.values(status.failures)[0] ||
-      this.#parts.certificateComplaint() ||
-      arrivalComplaint(status, this.#parts.agent?.isConnected() === true, buses) ||
-      this.#ports.complaint()
+      this.#parts.certificateWarning() ||
+      arrivalWarning(status, this.#parts.agent?.isConnected() === true, buses) ||
+      this.#ports.hostWarning()
     );
   }
 
@@ -240,7 +240,7 @@ export class SwarmNode {
     return nodeId;
   }
   async join(request: JoinRequest): Promise<void> {
-    const deadline = this.#ports.clock.now() + joinPatienceMs;
+    const deadline = this.#ports.clock.now() + joinTimeoutMs;
     await this.#change({ kind: 'join', request });
     if (this.#own.current === undefined) return;
     await this.#until(hasArrived, deadline - this.#ports.clock.now()).catch(() => {
@@ -264,23 +264,24 @@ export class SwarmNode {
   }
 
   async command(name: string, body: unknown): Promise<unknown> {
-    return (await this.#ask((manager) => manager.command(name, body))).result;
+    return (await this.#withManager((manager) => manager.command(name, body))).result;
   }
-  readonly read: Manager['read'] = (options) => this.#ask((manager) => manager.read(options));
+  readonly read: Manager['read'] = (options) =>
+    this.#withManager((manager) => manager.read(options));
 
   async lastState(): Promise<View> {
     const manager = await this.#awaitManager();
     // A manager that has just started may have a very stale state.
-    if (!manager.hasGoneOn()) throw noLeader();
+    if (!manager.hasHadQuorum()) throw noLeader();
     return manager.view();
   }
 
   /** Sends a request to the manager that runs, and again to the next one if it ended without having done anything. */
-  async #ask<T>(question: (manager: Manager) => Promise<T>): Promise<T> {
+  async #withManager<T>(operation: (manager: Manager) => Promise<T>): Promise<T> {
     for (;;) {
       const manager = await this.#awaitManager();
       try {
-        return await question(manager);
+        return await operation(manager);
       } catch (error) {
         if (
           manager === this.#parts.running.current ||
@@ -291,13 +292,13 @@ export class SwarmNode {
       }
     }
   }
-  async attach(ask: AttachAsk): Promise<ContainerPlace> {
+  async attach(request: AttachRequest): Promise<ContainerPlace> {
     // After a restart, the API is served before the agent has connected.
     if (this.#parts.agent === undefined && this.#own.current !== undefined && !this.#own.isLocked)
       await this.#untilSession();
     const { agent } = this.#parts;
     if (agent === undefined) throw daemonFault('Unavailable', dockerTexts.notInSwarm);
-    return agent.attach(ask);
+    return agent.attach(request);
   }
   leaderId(): string {
     return this.#parts.running.current?.leaderId() ?? '';
@@ -309,7 +310,7 @@ export class SwarmNode {
     return (await this.#awaitManager()).logStatus();
   }
   backup(): Promise<Uint8Array> {
-    return this.#ask(async (manager) => {
+    return this.#withManager(async (manager) => {
       const cluster = (await manager.read()).cluster();
       if (cluster === undefined) throw daemonFault('Unavailable', dockerTexts.notInSwarm);
       const { generation } = manager;
@@ -337,9 +338,9 @@ export class SwarmNode {
     const manager = await this.#awaitManager();
     return pruneImages(this.#reach.bus, manager.view(), nodeIds, isDry);
   }
-  async imagesMeant(image: string): Promise<MeantImages> {
+  async resolveLocalImages(image: string): Promise<ResolvedImages> {
     const manager = await this.#awaitManager();
-    return this.#names.meant(manager.bus, nodesWithImages(manager.view()), image);
+    return this.#names.resolve(manager.bus, nodesWithImages(manager.view()), image);
   }
   async pushImage(
     image: string,
@@ -360,7 +361,8 @@ export class SwarmNode {
     probeTunnelOn(this.#reach.bus, nodeId, peerIds);
   readonly usageOn = (nodeId: string) => usageOn(this.#reach.bus, nodeId);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
-  readonly snapshots = (id: string, ask: SnapshotsRequest) => snapshotsOn(this.#reach.bus, id, ask);
+  readonly snapshots = (id: string, request: SnapshotsRequest) =>
+    snapshotsOn(this.#reach.bus, id, request);
 
   watch(listener: (changes: readonly Applied[]) => void): () => void {
     this.#listeners.add(listener);
@@ -395,7 +397,7 @@ export class SwarmNode {
   }
 
   async #untilSession(): Promise<void> {
-    await this.#until(({ hasSession }) => hasSession, sessionPatienceMs).catch(() => undefined);
+    await this.#until(({ hasSession }) => hasSession, sessionTimeoutMs).catch(() => undefined);
   }
 
   /** Resolves with the manager as soon as it runs. Rejects with Docker's 503 texts outside a swarm, or if it does not come up. */
@@ -405,11 +407,11 @@ export class SwarmNode {
       return Promise.reject(daemonFault('Unavailable', dockerTexts.notManager));
     if (isLocked) return Promise.reject(daemonFault('Unavailable', dockerTexts.locked));
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
-    const held = this.#parts.held(this.#status);
+    const held = this.#parts.blockedReason(this.#status);
     if (held !== '') return Promise.reject(daemonFault('Unavailable', held));
-    const { request, changing } = managerPatienceMs;
-    const startLeftMs = this.#startedAt + startPatienceMs - this.#ports.clock.now();
-    return this.#parts.running.up(() => {
+    const { request, changing } = managerTimeoutMs;
+    const startLeftMs = this.#startedAt + startTimeoutMs - this.#ports.clock.now();
+    return this.#parts.running.waitUntilSet(() => {
       if (this.#isChanging()) return changing;
       return hasManagerFailed(this.#status) ? request : Math.max(request, startLeftMs);
     });

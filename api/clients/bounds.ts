@@ -16,13 +16,13 @@ const refusal: WireFault = {
 };
 
 /** The cost of one message from a client that already has the maximum of open requests, and so is not waiting for responses. */
-const impatient = 5;
+const overLimitCost = 5;
 
 export interface ClientBoundsPorts {
   /** ms, monotonic */
   readonly now: () => number;
   /** Returns the number of the client's requests that have no response yet. */
-  readonly openOf: (client: string) => number;
+  readonly openRequestsOf: (client: string) => number;
   /** Disconnects the client. It is called only once for a client, until `forget` is called. */
   readonly cutOff: (client: string) => void;
 }
@@ -44,12 +44,12 @@ export class ClientBounds {
   }
 
   /** Applies the rate limits to a message. Returns true to accept it, a fault to respond with, or false to drop it silently. */
-  judge(client: string, size: number): true | WireFault | false {
-    const { now: clock, openOf, cutOff } = this.#ports;
+  admit(client: string, size: number): true | WireFault | false {
+    const { now: clock, openRequestsOf, cutOff } = this.#ports;
     const now = clock();
     const sender = this.#sender(client, now);
     if (sender.isCutOff) return false;
-    const count = openOf(client) < limits.clientRequestsMax ? 1 : impatient;
+    const count = openRequestsOf(client) < limits.clientRequestsMax ? 1 : overLimitCost;
     if (sender.messages.take(count, now) && sender.bytes.take(size, now)) return true;
     if (sender.refusals.take(1, now)) return refusal;
     sender.isCutOff = true;

@@ -102,10 +102,10 @@ export function lostTaskEvents(
   const orphans = changes.flatMap(({ kind, before, after }) =>
     kind === 'task' && after?.status.state === 'orphaned' && before ? before : [],
   );
-  const kept = [...nodes].flatMap(([id, { after }]) =>
+  const tasksOnDownNodes = [...nodes].flatMap(([id, { after }]) =>
     isDown(after) ? [...view.tasksOfNode(id)] : [],
   );
-  return [...kept, ...orphans]
+  return [...tasksOnDownNodes, ...orphans]
     .filter(
       (task) => !isTerminal(task.status.state) && isNewlyLost(nodes.get(task.nodeId) ?? {}, task),
     )
@@ -140,7 +140,7 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
   const service = after ?? before;
   if (service === undefined) return undefined;
   const run = before && after && runOf(before, after);
-  if (!isCommanded && !run && before && after && isNote(before, after)) return undefined;
+  if (!isCommanded && !run && before && after && isBookkeepingOnly(before, after)) return undefined;
   // Releases and rollbacks change specs without a command.
   const changed = [...changedFields(change)];
   const { Name, Labels, Mode, TaskTemplate } = service.spec;
@@ -189,7 +189,7 @@ function runOf(
   return { run: end.outcome, ...(end.exitCode !== undefined && { exitCode: end.exitCode }) };
 }
 
-const isNote = (before: Service, after: Service): boolean =>
+const isBookkeepingOnly = (before: Service, after: Service): boolean =>
   before.specVersion === after.specVersion && before.updateStatus === after.updateStatus;
 
 const stackIn = (labels: Service['spec']['Labels']): Pick<BusEvent, 'stack'> => {

@@ -9,7 +9,7 @@ const namesMax = 20;
 /** Returns the names of the spec fields that an update changed. Values are left out, because they may be secret. */
 export function changedFields({ kind, before, after }: Applied): readonly string[] {
   if (before === undefined || after === undefined) return [];
-  const names = [...differing(specOf(before), specOf(after))];
+  const names = [...differingFields(specOf(before), specOf(after))];
   if (kind === 'cluster') names.push(...changedKeys(before, after));
   // New content is a new version of the object, which replaces this one or has replaced it until a rollback.
   const isDependency = kind === 'secret' || kind === 'config';
@@ -20,11 +20,11 @@ export function changedFields({ kind, before, after }: Applied): readonly string
 const specOf = (object: object): unknown => ('spec' in object ? object.spec : undefined);
 
 /** Yields the names of the fields in which two specs differ. */
-export function* differing(before: unknown, after: unknown): Iterable<string> {
+export function* differingFields(before: unknown, after: unknown): Iterable<string> {
   if (before === after || !isRecord(before) || !isRecord(after)) return;
   for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
     const [from, to] = [before[name], after[name]];
-    if (containers.has(name)) yield* differing(from, to);
+    if (containers.has(name)) yield* differingFields(from, to);
     else if (!sameData(from, to)) yield name;
   }
 }

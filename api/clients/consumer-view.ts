@@ -3,13 +3,13 @@ import type { ConsumerState, Lease, LeaseHolder } from '../../domain/store/kinds
 import type { Client } from '../../domain/model/client.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
-import type { PastPage, PastQuestion } from '../watch/past.ts';
+import type { PastPage, PastEventsQuery } from '../watch/past.ts';
 import { isWantedBy } from './missed.ts';
 
 /** Builds the status of a bus client's consumers (durable readers of the event history) and standby actors, for API responses. */
 
 type ConsumerView = ResponseOf<'consumer.list'>[number];
-type ReadPast = (question: PastQuestion) => Promise<PastPage> | undefined;
+type ReadPast = (query: PastEventsQuery) => Promise<PastPage> | undefined;
 
 const lagMax = 10_000;
 /** How many empty pages end the lag count. Each one may have taken seconds of searching. */

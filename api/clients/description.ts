@@ -28,7 +28,7 @@ const headers = v.strictObject({
   'content-type': text,
 });
 
-const answer = v.object({
+const responseSchema = v.object({
   ok: v.boolean(),
   result: takes(v.unknown(), 'where `ok` is true'),
   index: takes(whole, 'the state was at least this new'),
@@ -134,7 +134,7 @@ export function describeApi(): object {
       inbox: {
         address: null,
         description: 'reply subject of the request: below `_INBOX_` and the client’s ID',
-        messages: { answer: { payload: jsonSchemaOf(answer) } },
+        messages: { answer: { payload: jsonSchemaOf(responseSchema) } },
       },
     },
     operations: Object.fromEntries(all.map(({ name, operation }) => [name, operation])),

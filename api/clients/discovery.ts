@@ -4,7 +4,7 @@ import { busOperations } from '../../domain/interface/operations/mod.ts';
 
 const name = 'natswarm';
 
-interface Counted {
+interface OperationStats {
   requests: number;
   errors: number;
   lastError: string;
@@ -24,7 +24,7 @@ export interface DiscoveryOptions {
 /** Responds to PING, INFO and STATS of the NATS service protocol (ADR-32), so that NATS tools find the managers. */
 export class Discovery {
   readonly #options: DiscoveryOptions;
-  readonly #counted = new Map<string, Counted>();
+  readonly #counted = new Map<string, OperationStats>();
 
   constructor(options: DiscoveryOptions) {
     this.#options = options;
@@ -36,7 +36,7 @@ export class Discovery {
    */
   count(operation: string, ms: number, error?: string): void {
     if (!busOperations.has(operation)) return;
-    const counted = this.#of(operation);
+    const counted = this.#statsOf(operation);
     counted.requests += 1;
     counted.ms += ms;
     if (error === undefined) return;
@@ -44,7 +44,7 @@ export class Discovery {
     counted.lastError = error;
   }
 
-  answer({ subject, reply }: BusMessage): void {
+  respond({ subject, reply }: BusMessage): void {
     const [, verb = '', service = name, id = this.#options.nodeId] = subject.split('.');
     if (service !== name || id !== this.#options.nodeId) return;
     if (verb === 'PING') reply?.(this.#head('ping'));
@@ -73,7 +73,7 @@ export class Discovery {
 
   #stats(): object {
     const endpoints = [...busOperations.keys()].map((operation) => {
-      const { requests, errors, lastError, ms } = this.#of(operation);
+      const { requests, errors, lastError, ms } = this.#statsOf(operation);
       const ns = Math.round(ms * 1e6);
       return {
         ...this.#endpoint(operation),
@@ -87,7 +87,7 @@ export class Discovery {
     return { ...this.#head('stats'), started: this.#options.startedAt.toISOString(), endpoints };
   }
 
-  #of(operation: string): Counted {
+  #statsOf(operation: string): OperationStats {
     const known = this.#counted.get(operation);
     if (known !== undefined) return known;
     const counted = { requests: 0, errors: 0, lastError: '', ms: 0 };

@@ -1,7 +1,7 @@
 import type { Cause } from '../../bus/log-entry.ts';
 import { limits } from '../../domain/common/limits.ts';
 import type { PlacedChange, RecordPlace } from '../../domain/common/record-place.ts';
-import { isBehind, isKnownFrom, recordPlaceOf } from '../../domain/common/record-place.ts';
+import { isAfter, isKnownFrom, recordPlaceOf } from '../../domain/common/record-place.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';
@@ -13,7 +13,7 @@ export interface PlacedEvent extends BusEvent, PlacedChange {
 }
 
 /** An event in the form that clients receive. */
-export interface ToldEvent {
+export interface ClientEvent {
   readonly id: string;
   readonly type: string;
   readonly time: string;
@@ -21,7 +21,7 @@ export interface ToldEvent {
 }
 
 /** Converts an event to the form that clients receive. Its ID increases with the log, and is the same on every manager. */
-export const toldEvent = (event: PlacedEvent): ToldEvent => ({
+export const toClientEvent = (event: PlacedEvent): ClientEvent => ({
   id: `${event.generation}.${event.index}.${event.part}`,
   type: `natswarm.${event.kind}.${event.action}`,
   time: new Date(event.at).toISOString(),
@@ -38,7 +38,7 @@ export interface EventPage {
 }
 
 /** Returns a function that finds the cause of each change, called in the order of the changes: a record may have thousands of both. */
-function inTurn(causes: readonly Cause[]): (part: number) => Cause | undefined {
+function causeFinder(causes: readonly Cause[]): (part: number) => Cause | undefined {
   let next = 0;
   return (part) => {
     for (let cause = causes[next]; cause !== undefined; cause = causes[++next])
@@ -60,7 +60,7 @@ function causeData(change: Applied, { command, by, via }: Cause): BusEvent['data
 /** An in-memory buffer of this manager's most recent events, for clients that were disconnected or whose leader was lost. */
 export class EventFeed {
   readonly #generation: number;
-  #kept: PlacedEvent[] = [];
+  #events: PlacedEvent[] = [];
   /** The buffer has all events after the record with this index. */
   #from: number;
   #upTo: number;
@@ -87,7 +87,7 @@ export class EventFeed {
     view?: Pick<View, 'tasksOfNode'>,
   ): readonly PlacedEvent[] {
     const generation = this.#generation;
-    const causeOf = inTurn(causes);
+    const causeOf = causeFinder(causes);
     const events = changes.flatMap((change, part): readonly PlacedEvent[] => {
       const cause = causeOf(part);
       const event = changeEvent(change, cause !== undefined);
@@ -99,31 +99,31 @@ export class EventFeed {
     for (const [i, event] of (view ? lostTaskEvents(changes, view) : []).entries())
       events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;
-    for (const event of events) this.#kept.push(event);
-    if (this.#kept.length <= 2 * limits.clientEventsKept) return events;
-    const dropped = this.#kept.length - limits.clientEventsKept;
-    this.#from = this.#kept[dropped - 1]?.index ?? this.#from;
-    this.#kept = this.#kept.slice(dropped);
+    for (const event of events) this.#events.push(event);
+    if (this.#events.length <= 2 * limits.clientEventsRetained) return events;
+    const dropped = this.#events.length - limits.clientEventsRetained;
+    this.#from = this.#events[dropped - 1]?.index ?? this.#from;
+    this.#events = this.#events.slice(dropped);
     return events;
   }
 
   since(at: number): readonly PlacedEvent[] {
-    return this.#kept.filter((event) => event.at >= at);
+    return this.#events.filter((event) => event.at >= at);
   }
 
   /** Reports whether all events after the position are in memory. */
-  knows(from: RecordPlace): boolean {
+  hasEventsAfter(from: RecordPlace): boolean {
     return isKnownFrom(this.#from, from);
   }
 
   /** Returns one page of the buffered events that follow the position and are wanted. */
-  after(from: RecordPlace, isHeard: (event: PlacedEvent) => boolean): EventPage {
+  after(from: RecordPlace, isWanted: (event: PlacedEvent) => boolean): EventPage {
     const events: PlacedEvent[] = [];
     // most readers are near the end
-    const first = this.#kept.findLastIndex((event) => !isBehind(event, from)) + 1;
-    for (const event of this.#kept.slice(first)) {
-      if (!isHeard(event)) continue;
-      const last = events[limits.clientEventsAnswered - 1];
+    const first = this.#events.findLastIndex((event) => !isAfter(event, from)) + 1;
+    for (const event of this.#events.slice(first)) {
+      if (!isWanted(event)) continue;
+      const last = events[limits.clientEventsPerResponse - 1];
       if (last !== undefined) return { events, next: recordPlaceOf(last), isMore: true };
       events.push(event);
     }

@@ -2,11 +2,11 @@ import type { LogEntry } from '../../bus/log-entry.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { hasClients } from '../../domain/orchestration/sessions/client-identity.ts';
 import type { Applied } from '../../domain/store/changes.ts';
-import { type EventFeed, type PlacedEvent, toldEvent } from './event-feed.ts';
+import { type EventFeed, type PlacedEvent, toClientEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 
 /** How far back events are sent again after a reconnect, ms. It is longer than a dead connection can stay unnoticed. */
-const doubtMs = 30_000;
+const resendWindowMs = 30_000;
 
 /** Sends changes to clients as they are committed, if this manager leads. */
 export class EventNotifier {
@@ -19,7 +19,7 @@ export class EventNotifier {
   }
 
   /** Buffers and archives the events of one log record, publishes them if this manager leads, and returns them. */
-  tell(
+  notify(
     changes: readonly Applied[],
     record: Pick<LogEntry, 'at' | 'causes'>,
   ): readonly PlacedEvent[] {
@@ -33,7 +33,7 @@ export class EventNotifier {
 
   /** Sends recent events again after the connection to the bus was restored. */
   repeat(): void {
-    this.#publish(this.#feed.since(this.#options.wallNow() - doubtMs));
+    this.#publish(this.#feed.since(this.#options.wallNow() - resendWindowMs));
   }
 
   #publish(events: readonly PlacedEvent[]): void {
@@ -45,7 +45,7 @@ export class EventNotifier {
 
   /** Returns an event's CloudEvents 1.0 headers, for the binary content mode of the NATS binding. */
   #headers(event: PlacedEvent): Readonly<Record<string, string>> {
-    const { id, type, time, data } = toldEvent(event);
+    const { id, type, time, data } = toClientEvent(event);
     return {
       'ce-specversion': '1.0',
       'ce-id': id,

@@ -1,7 +1,7 @@
 import type { BusMessage } from '../../bus/ports.ts';
 import { subjects } from '../../bus/subjects.ts';
 import { ownerOf } from '../../domain/orchestration/sessions/client-identity.ts';
-import { heardBy } from '../../domain/interface/clients/rights.ts';
+import { eventPatternsOf } from '../../domain/interface/clients/permissions.ts';
 import { Fault } from '../../domain/common/errors.ts';
 import { type EventFilter, matchesFilter } from '../../domain/interface/events/filter.ts';
 import type { ConsumerState } from '../../domain/store/kinds/lease.ts';
@@ -13,17 +13,17 @@ import type { RequestOf } from '../../domain/interface/operations/mod.ts';
 import { plainFields } from '../../domain/common/same-data.ts';
 import { timestampIn } from '../../domain/common/timestamp.ts';
 import type { Queue } from '../../lib/async.ts';
-import type { PastPage, PastQuestion } from '../watch/past.ts';
+import type { PastPage, PastEventsQuery } from '../watch/past.ts';
 import type { EventFeed, EventPage, PlacedEvent } from './event-feed.ts';
-import { toldEvent } from './event-feed.ts';
+import { toClientEvent } from './event-feed.ts';
 import type { ClientFrontOptions } from './ports.ts';
 
-type Asked = RequestOf<'event.missed'> & { readonly filter?: EventFilter };
+type MissedRequest = RequestOf<'event.missed'> & { readonly filter?: EventFilter };
 
 /** How long another manager may take to respond, ms. */
-const othersMs = 5_000;
+const managerTimeoutMs = 5_000;
 /** How long the archive is searched for one response, ms. A client that receives few events may therefore get empty pages. */
-const lookMs = 2_000;
+const searchTimeoutMs = 2_000;
 
 /** Returns the events that a client has missed: from memory, from this manager's archive, or from another manager. */
 export class MissedEvents {
@@ -39,14 +39,14 @@ export class MissedEvents {
    * Handles `event.missed`: returns one page of past events, and the index of the state that was read.
    * @param reads the client's expensive reads. Requests wait for a leader before they queue there, or they would pile up without one
    */
-  async answer(
+  async handle(
     client: Client,
-    asked: Asked,
+    request: MissedRequest,
     reads: Queue,
   ): Promise<{ readonly result: PastPage; readonly index: number }> {
     // only other managers may have the last records of a lost leader
     const { index } = await this.#options.manager.read();
-    return { result: await reads.run(() => this.#page(client, asked)), index };
+    return { result: await reads.run(() => this.#page(client, request)), index };
   }
 
   /**
@@ -57,7 +57,7 @@ export class MissedEvents {
   async pending(client: Client, name: string, state: ConsumerState): Promise<PastPage> {
     const { position, filter } = state;
     const page = await this.#page(client, { ...position, filter });
-    if (page.events.length === 0 && page.isWhole && !this.#feed.knows(position)) {
+    if (page.events.length === 0 && page.isWhole && !this.#feed.hasEventsAfter(position)) {
       const note = { client: client.id, name, seen: { position, filter }, emptyUpTo: page.next };
       await this.#options.manager.command('consumer.note', note);
     }
@@ -65,55 +65,59 @@ export class MissedEvents {
   }
 
   /** Responds to another manager that lacks some events, because it started later or was disconnected. */
-  async answerManager({ body, reply }: BusMessage): Promise<void> {
+  async handleManagerRequest({ body, reply }: BusMessage): Promise<void> {
     const { client: id, allow, asked } = plainFields(body) ?? {};
     // a manager that has just started may be behind the other one
     const owner = ownerOf(await this.#options.manager.read(), String(id));
     // a task has the permissions of its own version of the service
     const Allow = Array.isArray(allow) ? allow.map(String) : owner?.spec.Allow;
     const client = owner && { ...owner, spec: { ...owner.spec, Allow: Allow ?? [] } };
-    reply?.(client && (await this.#known(client, plainFields(asked) ?? {})));
+    reply?.(client && (await this.#localPage(client, plainFields(asked) ?? {})));
   }
 
-  async #page(client: Client, asked: Asked): Promise<PastPage> {
-    const own = await this.#known(client, asked);
-    return own.isWhole ? own : this.#bestKnown(own, client, asked);
+  async #page(client: Client, request: MissedRequest): Promise<PastPage> {
+    const own = await this.#localPage(client, request);
+    return own.isWhole ? own : this.#bestPageOfManagers(own, client, request);
   }
 
   /**
    * Queries the other managers, and returns the first page without a gap, or else the page that reaches back furthest. Throws `Unavailable`
    * rather than report a gap while a reachable manager, which may have the events, has not responded.
    */
-  async #bestKnown(own: PastPage, client: Client, asked: Asked): Promise<PastPage> {
+  async #bestPageOfManagers(
+    own: PastPage,
+    client: Client,
+    request: MissedRequest,
+  ): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
     const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
-    const body = { client: client.id, allow: client.spec.Allow, asked };
+    const body = { client: client.id, allow: client.spec.Allow, asked: request };
     const known = [own];
     const silent: Node[] = [];
     const whole = async (other: Node): Promise<PastPage> => {
-      const answer = await bus
-        .request(subjects.manager(other.id, 'missed'), body, othersMs)
+      const response = await bus
+        .request(subjects.manager(other.id, 'missed'), body, managerTimeoutMs)
         .catch(() => {
           silent.push(other);
         });
-      if (isMissed(answer) && answer.isWhole) return answer;
-      if (isMissed(answer)) known.push(answer);
+      if (isPastPage(response) && response.isWhole) return response;
+      if (isPastPage(response)) known.push(response);
       throw new Error('incomplete');
     };
     return Promise.any(others.map(whole)).catch(() => {
       if (silent.some(({ manager: place }) => place?.reachability === 'reachable'))
         throw new Fault('Unavailable', 'a manager that may have older events has not responded');
-      return known.toSorted(byBegin)[0] ?? own;
+      return known.toSorted(byFirstEventTime)[0] ?? own;
     });
   }
 
   /** Returns one page of this manager's history without a permission check, for the dashboard and for consumer lag. */
-  all({ since, after, isWanted }: PastQuestion): Promise<PastPage> {
+  all({ since, after, isWanted }: PastEventsQuery): Promise<PastPage> {
     const from = after ?? this.#options.archive.placeAt(since);
     return this.#read(from, (one) => one.at >= since && isWanted(one.kind, one.action, one));
   }
 
-  #known(client: Client, { after = 0, part, since, filter }: Asked): Promise<PastPage> {
+  #localPage(client: Client, { after = 0, part, since, filter }: MissedRequest): Promise<PastPage> {
     const { archive } = this.#options;
     const sinceMs = timestampIn(since ?? '') ?? 0;
     const isWanted = isWantedBy(client, filter);
@@ -121,20 +125,21 @@ export class MissedEvents {
     return this.#read(from, (event) => event.at >= sinceMs && isWanted(event));
   }
 
-  async #read(from: RecordPlace, isHeard: (event: PlacedEvent) => boolean): Promise<PastPage> {
+  async #read(from: RecordPlace, accepts: (event: PlacedEvent) => boolean): Promise<PastPage> {
     const { archive, clock } = this.#options;
-    const end = clock.now() + lookMs;
+    const end = clock.now() + searchTimeoutMs;
     let place = from;
     let isWhole = true;
     for (;;) {
-      const isRecent = this.#feed.knows(place);
-      const old = isRecent ? undefined : await archive.read(place, limits.clientEventsAnswered);
-      if (old === undefined) return told(this.#feed.after(place, isHeard), isWhole && isRecent);
+      const isRecent = this.#feed.hasEventsAfter(place);
+      const old = isRecent ? undefined : await archive.read(place, limits.clientEventsPerResponse);
+      if (old === undefined)
+        return toPastPage(this.#feed.after(place, accepts), isWhole && isRecent);
       isWhole &&= old.isWhole;
       place = old.next;
-      const events = old.items.filter(isHeard);
+      const events = old.items.filter(accepts);
       if (events.length > 0 || clock.now() > end)
-        return told({ events, next: place, isMore: true }, isWhole);
+        return toPastPage({ events, next: place, isMore: true }, isWhole);
     }
   }
 }
@@ -144,25 +149,25 @@ export function isWantedBy(
   client: Client,
   filter: EventFilter = {},
 ): (event: PlacedEvent) => boolean {
-  const heard = heardBy(client);
+  const permitted = eventPatternsOf(client);
   return ({ kind, stack = subjects.noStack, name, action, data }) =>
-    heard.some(
+    permitted.some(
       (one) => matches(one.kind, kind) && matches(one.stack, stack) && matches(one.name, name),
     ) && matchesFilter(filter, { type: `natswarm.${kind}.${action}`, data });
 }
 
 const matches = (pattern: string, token: string): boolean => pattern === '*' || pattern === token;
 
-const told = ({ events, next, isMore }: EventPage, isWhole: boolean): PastPage => ({
+const toPastPage = ({ events, next, isMore }: EventPage, isWhole: boolean): PastPage => ({
   isWhole,
   isMore,
   next,
-  events: events.map(toldEvent),
+  events: events.map(toClientEvent),
 });
 
-const isMissed = (value: unknown): value is PastPage =>
+const isPastPage = (value: unknown): value is PastPage =>
   Array.isArray(plainFields(value)?.['events']);
 
 /** Orders pages by the time of their first event, so that the longest history comes first. An empty page comes last. */
-const byBegin = (a: PastPage, b: PastPage): number =>
+const byFirstEventTime = (a: PastPage, b: PastPage): number =>
   Date.parse(a.events[0]?.time ?? '9999-12-31') - Date.parse(b.events[0]?.time ?? '9999-12-31');

@@ -6,7 +6,7 @@ import { TokenBucket } from '../../domain/common/bucket.ts';
 import { trustedRootsPem } from '../../domain/managers/ca/signing.ts';
 import { clientOf } from '../../domain/orchestration/sessions/client-identity.ts';
 import { daemonFault, Fault } from '../../domain/common/errors.ts';
-import { keptActorId } from '../../domain/store/kinds/actor.ts';
+import { persistedActorId } from '../../domain/store/kinds/actor.ts';
 import { limits } from '../../domain/common/limits.ts';
 import type { Client } from '../../domain/model/client.ts';
 import { consumerOperations } from '../../domain/interface/operations/consumer.ts';
@@ -26,20 +26,20 @@ import { Queue } from '../../lib/async.ts';
 import type { Caller } from '../call.ts';
 import { clientFault, describeError } from '../http/errors.ts';
 import { Filters } from '../http/filters.ts';
-import { replyAgain } from '../idempotency.ts';
+import { replyIfAlreadyApplied } from '../idempotency.ts';
 import { grantClient } from '../operations/client.ts';
 import { runList, runOperation, withWarnings } from '../operations/run.ts';
 import type { ConsumerOperation, Consumers } from './consumers.ts';
 import { describeApi } from './description.ts';
 import type { Discovery } from './discovery.ts';
-import { judged } from './judged.ts';
+import { authorizeRequest } from './authorize.ts';
 import type { LogRequests } from './log-requests.ts';
 import type { MissedEvents } from './missed.ts';
 import type { ClientFrontOptions } from './ports.ts';
-import { subjectsHeardBy } from './subjects.ts';
+import { eventSubjectsOf } from './subjects.ts';
 
 /** Rate limit for writes of a client's persisted actor state, in bytes. */
-const kept = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
+const stateWrites = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
 /** Limit for new certificates: signing is expensive. */
 const renewals = { burst: 10, perS: 0.01 } as const;
 /** Limit for the requests of consumers and standby actors, most of which may write to the log. */
@@ -48,7 +48,7 @@ const descriptions = { burst: 100, perS: 20 } as const;
 
 type ListFields = RequestOf<'service.list'>;
 
-interface Answer {
+interface OperationResponse {
   readonly result: unknown;
   readonly index?: number;
   /** Another manager has responded to the client. */
@@ -56,7 +56,7 @@ interface Answer {
 }
 
 interface Sender {
-  readonly kept: TokenBucket;
+  readonly stateWrites: TokenBucket;
   readonly renewals: TokenBucket;
   readonly leases: TokenBucket;
   /** Runs the client's expensive requests one at a time, so that it cannot delay other clients. */
@@ -95,7 +95,7 @@ export class ClientRequests {
     this.#senders.delete(client);
   }
 
-  openOf(client: string): number {
+  openRequestsOf(client: string): number {
     return this.#senders.get(client)?.open ?? 0;
   }
 
@@ -104,7 +104,7 @@ export class ClientRequests {
     if (known !== undefined) return known;
     const now = this.#options.clock.now();
     const sender = {
-      kept: new TokenBucket(kept, now),
+      stateWrites: new TokenBucket(stateWrites, now),
       renewals: new TokenBucket(renewals, now),
       leases: new TokenBucket(leases, now),
       expensive: new Queue(),
@@ -114,7 +114,7 @@ export class ClientRequests {
     return sender;
   }
 
-  answer({ subject, body, reply, inbox, traceparent = '' }: BusMessage): void {
+  handle({ subject, body, reply, inbox, traceparent = '' }: BusMessage): void {
     if (reply === undefined) return;
     const { client, operation } = subjects.clientOf(subject);
     const sender = this.#sender(client);
@@ -131,10 +131,10 @@ export class ClientRequests {
       inbox,
     })
       .then(
-        (answer) => {
+        (response) => {
           span?.end();
           this.#discovery.count(operation, clock.now() - since);
-          if (!('isSent' in answer)) reply({ ok: true, ...answer });
+          if (!('isSent' in response)) reply({ ok: true, ...response });
         },
         (fault: unknown) => {
           span?.end(fault);
@@ -150,24 +150,24 @@ export class ClientRequests {
   }
 
   /** Persists an actor's state. It is rate-limited, because it needs no permission and writes to the state log. */
-  async #keep(
+  async #saveActorState(
     client: string,
     sender: Sender,
     { id: name, state, holder }: RequestOf<'actor.keep'>,
-  ): Promise<Answer> {
+  ): Promise<OperationResponse> {
     const { manager, clock } = this.#options;
     const text = state === undefined ? '' : JSON.stringify(state);
-    if (!sender.kept.take(text.length, clock.now()))
+    if (!sender.stateWrites.take(text.length, clock.now()))
       throw new Fault(
         'ResourceExhausted',
-        `actor state writes are limited to ${kept.perS} bytes per second: try again`,
+        `actor state writes are limited to ${stateWrites.perS} bytes per second: try again`,
       );
     await manager.command('actor.keep', { client, name, state: text, ...(holder && { holder }) });
     return { result: {}, index: manager.view().index };
   }
 
   /** Renews the certificate of the client itself, which its subject identifies; the request proves the key. */
-  async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<Answer> {
+  async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<OperationResponse> {
     const { manager, api, clock } = this.#options;
     const view = manager.view();
     const cluster = view.cluster();
@@ -223,7 +223,7 @@ export class ClientRequests {
     const done = key === undefined ? undefined : view.get('request', key);
     // A repeated request skips the permission check, because its first run may have removed the object.
     if (done !== undefined) return { result: { ID: done.objectId }, index: view.index };
-    const { idempotencyKey: _, ...meant } = await judged(
+    const { idempotencyKey: _, ...authorized } = await authorizeRequest(
       manager,
       client,
       name,
@@ -237,19 +237,25 @@ export class ClientRequests {
     };
     const operation = name as BusOperation;
     // Long polls must not use up the client's limit of open requests.
-    const hurry = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
-    const answer = await (this.#own(
+    const mustNotWait = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
+    const response = await (this.#runConnectionOperation(
       client,
       id,
       operation,
-      meant,
+      authorized,
       warnings.length === 0 ? inbox : undefined,
-    ) ?? this.#run(client, operation, hurry ? { ...meant, waitMs: 0 } : meant, caller));
-    if (warnings.length === 0) return { index: view.index, ...answer };
+    ) ??
+      this.#run(
+        client,
+        operation,
+        mustNotWait ? { ...authorized, waitMs: 0 } : authorized,
+        caller,
+      ));
+    if (warnings.length === 0) return { index: view.index, ...response };
     return {
       index: view.index,
-      ...answer,
-      result: withWarnings(operation, answer.result, warnings),
+      ...response,
+      result: withWarnings(operation, response.result, warnings),
       warnings,
     };
   }
@@ -258,27 +264,27 @@ export class ClientRequests {
    * Handles the operations that need the state of this client's connection. Returns undefined for all others.
    * @param certified the name in its certificate: the client's ID, or that of a task
    */
-  #own(
+  #runConnectionOperation(
     client: Client,
     certified: string,
     name: BusOperation,
     request: Given,
     inbox: string | undefined,
-  ): Promise<Answer> | Answer | undefined {
+  ): Promise<OperationResponse> | OperationResponse | undefined {
     const sender = this.#sender(certified);
     const { expensive } = sender;
     const id = String(request['id']);
     if (name === 'client.self')
-      return { result: { ...client.spec, Events: subjectsHeardBy(client) } };
+      return { result: { ...client.spec, Events: eventSubjectsOf(client) } };
     if (name === 'client.renew') return this.#renew(certified, request);
-    if (name === 'event.missed') return this.#missed.answer(client, request, expensive);
+    if (name === 'event.missed') return this.#missed.handle(client, request, expensive);
     if (name === 'service.logs')
       return expensive.run(async () => {
-        const result = await this.#logs.answer({ ...request, id }, inbox);
+        const result = await this.#logs.handle({ ...request, id }, inbox);
         return { result, ...(result === 'sent' && { isSent: true }) };
       });
-    if (name === 'actor.keep') return this.#keep(client.id, sender, { ...request, id });
-    if (name === 'actor.kept') return this.#kept(client.id, id);
+    if (name === 'actor.keep') return this.#saveActorState(client.id, sender, { ...request, id });
+    if (name === 'actor.kept') return this.#loadActorState(client.id, id);
     if (name === 'api.describe') return { result: this.#description() };
     if (!Object.hasOwn(consumerOperations, name)) return undefined;
     if (!sender.leases.take(1, this.#options.clock.now()))
@@ -289,13 +295,13 @@ export class ClientRequests {
         'too-fast',
       );
     return this.#consumers
-      .answer(name as ConsumerOperation, { client, certified, reads: expensive }, request)
+      .handle(name as ConsumerOperation, { client, certified, reads: expensive }, request)
       .then((result) => ({ result }));
   }
 
-  async #kept(client: string, name: string): Promise<Answer> {
+  async #loadActorState(client: string, name: string): Promise<OperationResponse> {
     const { state } =
-      (await this.#options.manager.read()).get('actor', keptActorId(client, name)) ?? {};
+      (await this.#options.manager.read()).get('actor', persistedActorId(client, name)) ?? {};
     return { result: state === undefined ? null : JSON.parse(state) };
   }
 
@@ -304,7 +310,7 @@ export class ClientRequests {
     name: BusOperation,
     request: Given,
     caller: Caller,
-  ): Promise<Answer> {
+  ): Promise<OperationResponse> {
     const { api, log } = this.#options;
     const { isList, effect } = definitionNamed(name);
     if (isList) {
@@ -317,7 +323,7 @@ export class ClientRequests {
     }
     const result = await this.#call(Name, () =>
       runOperation(api, name, request, caller, 'bus').catch(
-        async (error: unknown) => (await replyAgain(api.swarm, caller, error)).body,
+        async (error: unknown) => (await replyIfAlreadyApplied(api.swarm, caller, error)).body,
       ),
     );
     if (effect !== 'read')
@@ -348,7 +354,7 @@ function filtersOf(name: string, { filters = {} }: ListFields): Filters {
 }
 
 /** Returns the requested fields of a list's objects, and the next page's cursor. Throws `ResourceExhausted` if they exceed a message. */
-function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): Answer {
+function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): OperationResponse {
   const objects: Readonly<Record<string, unknown>>[] = [];
   let left = limits.serverPayloadBytesMax;
   for (const item of items) {
@@ -371,8 +377,8 @@ function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): An
 }
 
 /** Returns an idempotency key that covers the whole request, so that two different requests with the same key both run. */
-function keyOf(client: string, name: string, asked: Given): string | undefined {
-  const { idempotencyKey: key = '', ...rest } = asked;
+function keyOf(client: string, name: string, request: Given): string | undefined {
+  const { idempotencyKey: key = '', ...rest } = request;
   if (key === '') return undefined;
   return createHash('sha256')
     .update(JSON.stringify([client, name, key, rest]))

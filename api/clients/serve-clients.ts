@@ -18,8 +18,8 @@ import { ClientRequests } from './requests.ts';
 /** The NATS queue group in which the managers share the clients' requests. */
 const queue = 'natswarm-clients';
 /** Rate limit for NATS service discovery, shared by all clients because the sender is unknown. A response has about 10 KB. */
-const lookRate = { burst: 200, perS: 50 } as const;
-const lookBytesMax = 4_096;
+const discoveryRate = { burst: 200, perS: 50 } as const;
+const discoveryBytesMax = 4_096;
 
 const floodText = `it sent more than ${limits.clientMessagesPerS} messages or ${limits.clientBytesPerS / 2 ** 20} MiB per second, or did not wait for responses, and continued after it was refused`;
 const floodTodo = `fix this program; it cannot reach the bus for ${limits.clientBarredMs / 1_000} s`;
@@ -45,36 +45,40 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     log('program_cut_off', { client, id, why: floodText, todo: floodTodo }, 'warn');
     background(manager.command('client.bar', { id }), log, 'client_not_cut_off');
   };
-  const bounds = new ClientBounds({ now, openOf: (id) => requests.openOf(id), cutOff });
-  const looks = new TokenBucket(lookRate, now());
+  const bounds = new ClientBounds({
+    now,
+    openRequestsOf: (id) => requests.openRequestsOf(id),
+    cutOff,
+  });
+  const discoveryRequests = new TokenBucket(discoveryRate, now());
   const ends = [
     () => scope.abort(),
     () => consumers.stop(),
-    past.open((question) => missed.all(question)),
-    bus.subscribe(subjects.clients, (message) => requests.answer(message), {
+    past.open((query) => missed.all(query)),
+    bus.subscribe(subjects.clients, (message) => requests.handle(message), {
       queue,
       bytesMax: limits.requestBodyBytesMax,
-      admits: (subject, size) => bounds.judge(subjects.clientOf(subject).client, size),
+      admits: (subject, size) => bounds.admit(subjects.clientOf(subject).client, size),
     }),
     bus.subscribe(subjects.manager(nodeId, 'missed'), (message) => {
       missed
-        .answerManager(message)
+        .handleManagerRequest(message)
         .catch((error: unknown) => log('manager_not_answered', { error }, 'warn'));
     }),
     bus.subscribe(subjects.manager(nodeId, 'logs'), (message) => {
-      background(logs.answerManager(message), log, 'manager_not_answered');
+      background(logs.handleForwarded(message), log, 'manager_not_answered');
     }),
-    bus.subscribe(subjects.services, (message) => discovery.answer(message), {
-      bytesMax: lookBytesMax,
-      admits: () => looks.take(1, now()),
+    bus.subscribe(subjects.services, (message) => discovery.respond(message), {
+      bytesMax: discoveryBytesMax,
+      admits: () => discoveryRequests.take(1, now()),
       // Respond only to clients, because a node could mistake a response in its inbox for another one.
-      answersTo: (id) => clientOf(manager.view(), id) !== undefined,
+      mayRespondTo: (id) => clientOf(manager.view(), id) !== undefined,
     }),
     bus.onConnection((isConnected) => {
       if (isConnected) events.repeat();
     }),
     manager.watch((changes, record) => {
-      consumers.take(events.tell(changes, record));
+      consumers.take(events.notify(changes, record));
       for (const id of revokedBy(manager.view(), changes)) {
         bounds.forget(id);
         if (clientOf(manager.view(), id) === undefined) requests.forget(id);

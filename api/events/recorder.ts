@@ -8,9 +8,9 @@ type Listener = (event: SwarmEvent) => void;
 export class Recorder {
   readonly #wallNow: () => number;
   readonly #listeners = new Set<Listener>();
-  #kept: SwarmEvent[] = [];
+  #events: SwarmEvent[] = [];
   /** Task events have their own buffer, because there are many more of them. */
-  #keptOfTasks: SwarmEvent[] = [];
+  #taskEvents: SwarmEvent[] = [];
 
   constructor(wallNow: () => number) {
     this.#wallNow = wallNow;
@@ -21,15 +21,15 @@ export class Recorder {
       const event = eventOf(change, this.#wallNow());
       if (event === undefined) continue;
       if (event.type === 'task')
-        this.#keptOfTasks = withOne(this.#keptOfTasks, event, limits.taskEventsKept);
-      else this.#kept = withOne(this.#kept, event, limits.eventsKept);
+        this.#taskEvents = appendBounded(this.#taskEvents, event, limits.taskEventsRetained);
+      else this.#events = appendBounded(this.#events, event, limits.eventsRetained);
       for (const listener of this.#listeners) listener(event);
     }
   }
 
   /** Returns the buffered events in a time range given in nanoseconds. Task events come last. */
   between(since: bigint, until: bigint): readonly SwarmEvent[] {
-    return [...this.#kept.slice(-limits.eventsKept), ...this.#keptOfTasks].filter(
+    return [...this.#events.slice(-limits.eventsRetained), ...this.#taskEvents].filter(
       (event) => eventNanos(event) >= since && eventNanos(event) <= until,
     );
   }
@@ -41,7 +41,7 @@ export class Recorder {
 }
 
 /** Appends an event, and trims the list to the last `max` events once it has twice that many. */
-function withOne(kept: SwarmEvent[], event: SwarmEvent, max: number): SwarmEvent[] {
-  kept.push(event);
-  return kept.length > 2 * max ? kept.slice(-max) : kept;
+function appendBounded(events: SwarmEvent[], event: SwarmEvent, max: number): SwarmEvent[] {
+  events.push(event);
+  return events.length > 2 * max ? events.slice(-max) : events;
 }

@@ -73,9 +73,10 @@ export class EventStream {
 
   async #sendPast(past: readonly SwarmEvent[], since: bigint, now: bigint): Promise<void> {
     const { until, filters, sink } = this.#options;
-    const asked = this.#options.since !== undefined || until !== undefined;
+    const wantsPast = this.#options.since !== undefined || until !== undefined;
     const end = until !== undefined && until < now ? until : now;
-    const local = asked && isInScope(filters, 'local') ? await this.#enginePast(since, end) : [];
+    const local =
+      wantsPast && isInScope(filters, 'local') ? await this.#enginePast(since, end) : [];
     const lines = past.map((event) => ({ at: eventNanos(event), line: eventJson(event) }));
     const merged = [...local, ...lines].sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
     for (const { line } of merged) await sink.write(line);
@@ -84,9 +85,13 @@ export class EventStream {
   async #enginePast(since: bigint, until: bigint): Promise<readonly Line[]> {
     const { engine, signal } = this.#options;
     try {
-      const answer = await engine.fetch({ method: 'GET', path: this.#path(since, until), signal });
-      const text = (await engine.read(answer)).toString();
-      return answer.statusCode === 200 ? linesOf(await eventsWithClusterIds(engine, text)) : [];
+      const response = await engine.fetch({
+        method: 'GET',
+        path: this.#path(since, until),
+        signal,
+      });
+      const text = (await engine.read(response)).toString();
+      return response.statusCode === 200 ? linesOf(await eventsWithClusterIds(engine, text)) : [];
     } catch {
       // The engine is unreachable. The swarm's own past events are still sent.
       return [];
@@ -113,9 +118,9 @@ export class EventStream {
     for (let failures = 1; !signal.aborted; failures++) {
       try {
         const path = this.#path(this.#sent + 1n);
-        const answer = await engine.fetch({ method: 'GET', path, signal });
-        if (answer.statusCode === 200) failures = 1;
-        await this.#relay(answer);
+        const response = await engine.fetch({ method: 'GET', path, signal });
+        if (response.statusCode === 200) failures = 1;
+        await this.#relay(response);
       } catch {
         // The engine is unreachable or has disconnected. The next request continues where this one stopped.
       }
@@ -123,18 +128,18 @@ export class EventStream {
     }
   }
 
-  async #relay(answer: IncomingMessage): Promise<void> {
-    if (answer.statusCode !== 200) {
-      answer.resume();
+  async #relay(response: IncomingMessage): Promise<void> {
+    if (response.statusCode !== 200) {
+      response.resume();
       return;
     }
     let rest = '';
-    answer.setEncoding('utf8');
-    for await (const chunk of answer as AsyncIterable<string>) {
+    response.setEncoding('utf8');
+    for await (const chunk of response as AsyncIterable<string>) {
       const text = rest + chunk;
       const end = text.lastIndexOf('\n') + 1;
       rest = text.slice(end);
-      if (rest.length > limits.engineAnswerBytesMax) return;
+      if (rest.length > limits.engineResponseBytesMax) return;
       const lines = await eventsWithClusterIds(this.#options.engine, text.slice(0, end));
       for (const { at, line } of linesOf(lines)) {
         if (at > this.#sent) this.#sent = at;

@@ -101,7 +101,7 @@ export function readRequestBody(req: IncomingMessage): Promise<Buffer> {
 
 /** Collects a body in one growing buffer, because a list of one-byte chunks would take a hundred times the memory. */
 class Incoming {
-  #room: Buffer = Buffer.alloc(0);
+  #buffer: Buffer = Buffer.alloc(0);
   #size = 0;
   readonly #done: (error?: Error) => void;
 
@@ -114,7 +114,7 @@ class Incoming {
     return this.#size;
   }
   get bytes(): Buffer {
-    return this.#room.subarray(0, this.#size);
+    return this.#buffer.subarray(0, this.#size);
   }
 
   add(chunk: Buffer): void {
@@ -123,29 +123,29 @@ class Incoming {
       this.end(tooLarge());
       return;
     }
-    const behind = Math.min(chunk.length, size - limits.requestBodySmallBytes);
-    if (behind > 0 && !large.spend(behind, performance.now())) {
+    const excessBytes = Math.min(chunk.length, size - limits.requestBodySmallBytes);
+    if (excessBytes > 0 && !large.spend(excessBytes, performance.now())) {
       this.end(tooFast());
       return;
     }
-    if (size > this.#room.length) this.#grow(size);
-    chunk.copy(this.#room, this.#size);
+    if (size > this.#buffer.length) this.#grow(size);
+    chunk.copy(this.#buffer, this.#size);
     this.#size = size;
     while (heldBytes > limits.requestBodiesBytesMax) largest().end(tooMany());
   }
 
   end(error?: Error): void {
     if (!open.delete(this)) return;
-    heldBytes -= this.#room.length;
+    heldBytes -= this.#buffer.length;
     this.#done(error);
   }
 
   #grow(size: number): void {
     const most = limits.requestBodyBytesMax;
-    const room = Buffer.allocUnsafeSlow(Math.min(most, Math.max(size, 2 * this.#room.length)));
-    heldBytes += room.length - this.#room.length;
-    this.#room.copy(room);
-    this.#room = room;
+    const buffer = Buffer.allocUnsafeSlow(Math.min(most, Math.max(size, 2 * this.#buffer.length)));
+    heldBytes += buffer.length - this.#buffer.length;
+    this.#buffer.copy(buffer);
+    this.#buffer = buffer;
   }
 }
 

@@ -29,12 +29,12 @@ export function hasOneLength(req: IncomingMessage): boolean {
 export const hasBody = ({ headers }: IncomingMessage): boolean =>
   headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0;
 
-const named = (connection: string | undefined): ReadonlySet<string> =>
+const connectionHeaderNames = (connection: string | undefined): ReadonlySet<string> =>
   new Set((connection ?? '').split(',').map((name) => name.trim().toLowerCase()));
 
 /** Returns the request headers to forward to the engine, with exactly one header that gives the body's length. */
 export function requestHeaders(req: IncomingMessage): Record<string, string | string[]> {
-  const dropped = named(req.headers.connection);
+  const dropped = connectionHeaderNames(req.headers.connection);
   const out: Record<string, string | string[]> = {};
   for (const [name, values = []] of Object.entries(req.headersDistinct))
     if (!hopByHop.has(name) && !dropped.has(name) && name !== 'host')
@@ -52,13 +52,16 @@ const mayHaveBody = ({ method }: IncomingMessage): boolean =>
  * Returns the engine's response headers to forward to the client, as a flat list of names and values.
  * @param isEdited the length of the body changes
  */
-export function answerHeaders(answer: IncomingMessage, isEdited = false): string[] {
-  const dropped = named(`${answer.headers.connection ?? ''}${isEdited ? ',content-length' : ''}`);
+export function responseHeaders(response: IncomingMessage, isEdited = false): string[] {
+  const dropped = connectionHeaderNames(
+    `${response.headers.connection ?? ''}${isEdited ? ',content-length' : ''}`,
+  );
   const out: string[] = [];
-  for (let i = 0; i + 1 < answer.rawHeaders.length; i += 2) {
-    const name = answer.rawHeaders[i] ?? '';
+  for (let i = 0; i + 1 < response.rawHeaders.length; i += 2) {
+    const name = response.rawHeaders[i] ?? '';
     const lower = name.toLowerCase();
-    if (!hopByHop.has(lower) && !dropped.has(lower)) out.push(name, answer.rawHeaders[i + 1] ?? '');
+    if (!hopByHop.has(lower) && !dropped.has(lower))
+      out.push(name, response.rawHeaders[i + 1] ?? '');
   }
   return out;
 }

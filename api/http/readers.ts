@@ -35,14 +35,14 @@ export class Readers {
   write(res: ServerResponse, data: Uint8Array | string): boolean {
     const size = this.#hold(res, data);
     const keepsUp = res.write(data, () => this.#add(res, -size));
-    this.#makeRoom();
+    this.#disconnectSlowest();
     return keepsUp;
   }
 
   end(res: ServerResponse, data: string): void {
     this.#hold(res, data);
     res.end(data);
-    this.#makeRoom();
+    this.#disconnectSlowest();
   }
 
   #hold(res: ServerResponse, data: Uint8Array | string): number {
@@ -66,7 +66,7 @@ export class Readers {
     this.#unreadBytes += bytes;
   }
 
-  #makeRoom(): void {
+  #disconnectSlowest(): void {
     while (this.#unreadBytes > limits.apiUnreadBytesMax) {
       const [res, bytes] = [...this.#unread].reduce((most, one) => (one[1] > most[1] ? one : most));
       this.#log('client_cut_off', { path: res.req.url, unread: bytes });

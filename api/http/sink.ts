@@ -29,7 +29,7 @@ export class Sink {
 }
 
 /** Returns a signal that aborts when the client disconnects, or when `others` aborts. */
-export function hangUp(res: ServerResponse, others: AbortSignal): AbortSignal {
+export function disconnectSignal(res: ServerResponse, others: AbortSignal): AbortSignal {
   const gone = new AbortController();
   const abort = (): void => {
     others.removeEventListener('abort', abort);

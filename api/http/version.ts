@@ -49,14 +49,14 @@ export interface EngineVersion {
 }
 
 /** Returns the engine's version response with its API version, and that of each component, capped at `newest`. */
-export function cappedVersion(answer: EngineVersion, newest: string): EngineVersion {
+export function cappedVersion(response: EngineVersion, newest: string): EngineVersion {
   const capped = <T extends { readonly ApiVersion?: string }>(part: T): T =>
     part.ApiVersion !== undefined && isBefore(newest, part.ApiVersion)
       ? { ...part, ApiVersion: newest }
       : part;
-  const { Components } = answer;
+  const { Components } = response;
   return {
-    ...capped(answer),
+    ...capped(response),
     ...(Components && {
       Components: Components.map((one) =>
         one.Details === undefined ? one : { ...one, Details: capped(one.Details) },

@@ -11,7 +11,7 @@ import { limits } from '../../domain/common/limits.ts';
 import { jsonFrom } from '../../lib/parse-json.ts';
 import type { Report } from '../../lib/report.ts';
 import { boundConnections } from '../../sockets/connection-limit.ts';
-import { answerJoin } from './join-routes.ts';
+import { routeJoinRequest } from './join-routes.ts';
 import { readAtMost } from '../../domain/common/read-at-most.ts';
 
 export interface JoinListenerOptions {
@@ -32,9 +32,9 @@ export interface JoinListener {
 }
 
 /** Timeouts for the TLS handshake, the request headers and the whole request, ms. */
-const patienceMs = { handshake: 10_000, head: 10_000, whole: 30_000 } as const;
+const timeoutMs = { handshake: 10_000, head: 10_000, whole: 30_000 } as const;
 /** How often Node checks connections for timeouts, ms. */
-const lookMs = 1_000;
+const timeoutCheckMs = 1_000;
 /** A refusal may repeat what was sent, so it is truncated. */
 const logTextMax = 300;
 
@@ -48,20 +48,20 @@ export async function listenForJoins(options: JoinListenerOptions): Promise<Join
       // nodes without a certificate request one; `renew` checks those that have one
       requestCert: true,
       rejectUnauthorized: false,
-      handshakeTimeout: patienceMs.handshake,
+      handshakeTimeout: timeoutMs.handshake,
       maxHeaderSize: 16 * 1024,
-      headersTimeout: patienceMs.head,
-      requestTimeout: patienceMs.whole,
-      connectionsCheckingInterval: lookMs,
+      headersTimeout: timeoutMs.head,
+      requestTimeout: timeoutMs.whole,
+      connectionsCheckingInterval: timeoutCheckMs,
       keepAliveTimeout: 1,
     },
     (req, res) => {
-      answer(options, req, res).catch((error: unknown) =>
+      respond(options, req, res).catch((error: unknown) =>
         options.log('join_not_answered', { error }, 'warn'),
       );
     },
   );
-  const hangUp = boundConnections(server, limits.joinConnectionsMax);
+  const closeConnections = boundConnections(server, limits.joinConnectionsMax);
   server.on('tlsClientError', (error, socket) =>
     options.log(
       'join_handshake_failed',
@@ -83,7 +83,7 @@ export async function listenForJoins(options: JoinListenerOptions): Promise<Join
     close: () =>
       new Promise((resolve) => {
         server.close(() => resolve());
-        hangUp();
+        closeConnections();
       }),
   };
 }
@@ -95,13 +95,13 @@ const joinContext = (tls: JoinListenerOptions['tls']): SecureContextOptions => (
   secureOptions: constants.SSL_OP_NO_TICKET,
 });
 
-async function answer(
+async function respond(
   { handler, log }: JoinListenerOptions,
   req: IncomingMessage,
   res: ServerResponse,
 ): Promise<void> {
   try {
-    const reply = await answerJoin(handler, req, () => bodyOf(req));
+    const reply = await routeJoinRequest(handler, req, () => bodyOf(req));
     if (reply !== undefined) return send(res, 200, reply);
     send(res, 404, { error: wireFault(new Fault('NotFound', 'page not found')) });
   } catch (error) {

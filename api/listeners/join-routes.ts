@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import * as v from 'valibot';
 import type { JoinHandler } from '../../actors/node/manager/ports.ts';
-import { startToldFrom } from '../../bus/bodies.ts';
+import { startCheckRequestFrom } from '../../bus/bodies.ts';
 import { packCheckpoint } from '../../bus/checkpoint-body.ts';
 import { lenient } from '../../bus/wire.ts';
 import { Fault } from '../../domain/common/errors.ts';
@@ -12,7 +12,7 @@ import { PkiError, rejoinChannel } from '../../pki/mod.ts';
 type Body = () => Promise<unknown>;
 
 /** The handler of a route. It resolves with JSON or bytes, and rejects with a `Fault`. */
-type Answer = (
+type JoinRoute = (
   handler: JoinHandler,
   req: IncomingMessage,
   body: Body,
@@ -20,7 +20,7 @@ type Answer = (
 ) => Promise<object>;
 
 const text = v.optional(v.string(), '');
-const joinAsk = v.object({
+const joinRequestSchema = v.object({
   token: text,
   request: text,
   availability: text,
@@ -28,9 +28,9 @@ const joinAsk = v.object({
   labels: v.optional(v.unknown()),
   featureLevel: lenient(v.number()),
 });
-const rejoinAsk = v.object({ token: text, nodeId: text, request: text, proof: text });
-const renewAsk = v.object({ request: text });
-const managerTold = v.object({
+const rejoinRequestSchema = v.object({ token: text, nodeId: text, request: text, proof: text });
+const renewRequestSchema = v.object({ request: text });
+const managerAddressesSchema = v.object({
   addr: v.string(),
   bus: v.string(),
   route: v.string(),
@@ -50,37 +50,40 @@ function read<Schema extends v.GenericSchema>(
 }
 
 /** The routes that a manager serves to nodes that have no bus connection. */
-const routes: Readonly<Record<string, Answer>> = {
+const routes: Readonly<Record<string, JoinRoute>> = {
   'GET /v1/ca': async (handler) => ({ root: handler.root() }),
   'POST /v1/join': async (handler, { socket }, body) => {
-    const { labels, ...ask } = read(joinAsk, await body());
+    const { labels, ...request } = read(joinRequestSchema, await body());
     return handler.certificates.admit(
-      { ...ask, labels: nodeLabelsFrom(labels) },
+      { ...request, labels: nodeLabelsFrom(labels) },
       socket.remoteAddress ?? '',
     );
   },
   'POST /v1/renew': async (handler, req, body) =>
-    handler.certificates.renew(read(renewAsk, await body()).request, certificateOf(req)),
+    handler.certificates.renew(read(renewRequestSchema, await body()).request, certificateOf(req)),
   'POST /v1/rejoin': async (handler, { socket }, body) =>
-    handler.certificates.rejoin(read(rejoinAsk, await body()), channelOf(socket as TLSSocket)),
+    handler.certificates.rejoin(
+      read(rejoinRequestSchema, await body()),
+      channelOf(socket as TLSSocket),
+    ),
   'GET /v1/manager': async (handler, req) => handler.offer(certificateOf(req)),
   'POST /v1/manager': async (handler, req, body) => {
     const certificate = certificateOf(req);
-    await handler.enroll(certificate, read(managerTold, await body()));
+    await handler.enroll(certificate, read(managerAddressesSchema, await body()));
     return {};
   },
   'POST /v1/manager/start': async (handler, req, body) => {
     const certificate = certificateOf(req);
-    const told = startToldFrom(await body());
-    if (told === undefined) throw new Fault('InvalidArgument', 'invalid start of a manager');
-    return handler.hearStart(certificate, told);
+    const report = startCheckRequestFrom(await body());
+    if (report === undefined) throw new Fault('InvalidArgument', 'invalid start of a manager');
+    return handler.handleStart(certificate, report);
   },
   'GET /v1/manager/checkpoint/<generation>': async (handler, req, _, generation) =>
     packCheckpoint(handler.checkpoint(certificateOf(req), generation)),
 };
 
 /** Runs the route of a request, which may reject with a `Fault`. Returns undefined for an unknown path. */
-export function answerJoin(
+export function routeJoinRequest(
   handler: JoinHandler,
   req: IncomingMessage,
   body: Body,

@@ -34,11 +34,11 @@ const handshakeMs = 10_000;
  */
 export async function listenTcp(options: TcpListenerOptions): Promise<() => void> {
   const { host, port, tls, socketPath, log } = options;
-  const lead = (client: Socket): void => forward(client, senderOf(client), socketPath);
+  const forwardClient = (client: Socket): void => forward(client, senderOf(client), socketPath);
   const common = { allowHalfOpen: true, noDelay: true };
   const server: Server =
     tls === undefined
-      ? createServer(common, lead)
+      ? createServer(common, forwardClient)
       : createTlsServer(
           {
             ...common,
@@ -48,13 +48,13 @@ export async function listenTcp(options: TcpListenerOptions): Promise<() => void
             minVersion: 'TLSv1.2',
             handshakeTimeout: handshakeMs,
           },
-          lead,
+          forwardClient,
         );
   server.on('tlsClientError', (error: Error, { remoteAddress }: Socket) =>
     log('api_handshake_failed', { peer: remoteAddress, error: error.message }, 'warn'),
   );
-  const hangUp = boundConnections(server, limits.apiConnectionsMax, (isHeard) =>
-    server.on(tls === undefined ? 'connection' : 'secureConnection', isHeard),
+  const closeConnections = boundConnections(server, limits.apiConnectionsMax, (onEstablished) =>
+    server.on(tls === undefined ? 'connection' : 'secureConnection', onEstablished),
   );
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) =>
@@ -64,7 +64,7 @@ export async function listenTcp(options: TcpListenerOptions): Promise<() => void
   });
   return () => {
     server.close();
-    hangUp();
+    closeConnections();
   };
 }
 

@@ -60,12 +60,12 @@ async function removeStale(path: string): Promise<void> {
       `cannot listen on ${path}: it is a directory, which Docker creates when a container mounts a missing socket. Stop such containers, run "rmdir ${path}", and try again`,
     );
   if (!found.isSocket()) throw new Error(`cannot listen on ${path}: it exists and is not a socket`);
-  if (await isAnswered(path))
+  if (await hasListener(path))
     throw new Error(`cannot listen on ${path}: another daemon is listening there`);
   await unlink(path);
 }
 
-function isAnswered(path: string): Promise<boolean> {
+function hasListener(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ path });
     socket.on('connect', () => {

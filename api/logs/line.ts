@@ -33,7 +33,7 @@ export function mergeDetails(encoded: string, task: Task): string {
 }
 
 /** Formats a notice from natswarm as a line of the task's log, with the prefixes that the client requested. */
-export function remark(
+export function noticeLine(
   text: string,
   task: Task,
   wanted: { readonly timestamps: boolean; readonly details: boolean },

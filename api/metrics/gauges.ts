@@ -1,13 +1,13 @@
 import type { LocalState } from '../../domain/managers/membership/local-state.ts';
 import type { ServiceSum } from '../../domain/monitoring/usage/node-sums.ts';
-import type { NodeFigures } from './ports.ts';
+import type { NodeMetrics } from './ports.ts';
 import type { Counts, countState } from './state.ts';
 
 /** Everything that the Prometheus gauges of one scrape are computed from. */
 export interface GaugeInput {
   readonly local: LocalState;
   readonly version: string;
-  readonly figures: NodeFigures;
+  readonly nodeMetrics: NodeMetrics;
   readonly manager?: { readonly hasLeader: boolean; readonly isLeader: boolean };
   /** Counts from the cluster state. Present only on a manager that reaches the leader. */
   readonly state?: ReturnType<typeof countState> & {
@@ -19,7 +19,7 @@ type Labels = Readonly<Record<string, string>>;
 type Series = readonly (readonly [value: number, labels?: Labels])[];
 interface GaugeRow {
   readonly help: string;
-  readonly of: (shown: GaugeInput) => Series;
+  readonly of: (input: GaugeInput) => Series;
 }
 
 const one = (value: number | boolean | undefined): Series =>
@@ -27,7 +27,7 @@ const one = (value: number | boolean | undefined): Series =>
 const seconds = (ms: number | undefined): Series => one(ms === undefined ? ms : ms / 1_000);
 const by = (label: string, counts: Counts | undefined): Series =>
   Object.entries(counts ?? {}).map(([word, count]) => [count, { [label]: word }]);
-const byService = ({ services = [] }: NodeFigures, of: (sum: ServiceSum) => number): Series =>
+const byService = ({ services = [] }: NodeMetrics, of: (sum: ServiceSum) => number): Series =>
   services.map((sum) => [of(sum), { service: sum.name, stack: sum.stack }]);
 
 /** One row for each gauge. Names with `swarm_` are dockerd's, so that existing dashboards and rules work. */
@@ -51,35 +51,35 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   natswarm_certificate_end_seconds: {
     help: "Expiry of this node's certificate, as Unix time; it is renewed automatically",
-    of: ({ figures }) => seconds(figures.certificates?.endsAt),
+    of: ({ nodeMetrics }) => seconds(nodeMetrics.certificates?.endsAt),
   },
   natswarm_certificate_renew_by_seconds: {
     help: "Renewal deadline of this node's certificate, as Unix time; if it has passed, renewal is failing",
-    of: ({ figures }) => seconds(figures.certificates?.renewBy),
+    of: ({ nodeMetrics }) => seconds(nodeMetrics.certificates?.renewBy),
   },
   natswarm_root_certificate_end_seconds: {
     help: "Expiry of the swarm's root CA certificate, as Unix time; rotate it with docker swarm ca --rotate",
-    of: ({ figures }) => seconds(figures.certificates?.rootEndsAt),
+    of: ({ nodeMetrics }) => seconds(nodeMetrics.certificates?.rootEndsAt),
   },
   natswarm_disk_free_bytes: {
     help: 'Free space on the disk with the state directory',
-    of: ({ figures }) => one(figures.disk?.free),
+    of: ({ nodeMetrics }) => one(nodeMetrics.disk?.free),
   },
   natswarm_disk_size_bytes: {
     help: 'Size of the disk with the state directory',
-    of: ({ figures }) => one(figures.disk?.size),
+    of: ({ nodeMetrics }) => one(nodeMetrics.disk?.size),
   },
   natswarm_service_cpu_cores: {
     help: "CPU cores that a service's tasks use on this node",
-    of: ({ figures }) => byService(figures, ({ used }) => used.cpu),
+    of: ({ nodeMetrics }) => byService(nodeMetrics, ({ used }) => used.cpu),
   },
   natswarm_service_memory_bytes: {
     help: "Memory that a service's tasks use on this node, without reclaimable cache",
-    of: ({ figures }) => byService(figures, ({ used }) => used.memory),
+    of: ({ nodeMetrics }) => byService(nodeMetrics, ({ used }) => used.memory),
   },
   natswarm_service_measured_tasks: {
     help: "Number of tasks in a service's CPU and memory sums on this node",
-    of: ({ figures }) => byService(figures, ({ tasks }) => tasks),
+    of: ({ nodeMetrics }) => byService(nodeMetrics, ({ tasks }) => tasks),
   },
   swarm_manager_leader: {
     help: 'Whether this manager is the leader',
@@ -91,15 +91,15 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   natswarm_leader_changes: {
     help: 'Number of leader changes since the swarm was created',
-    of: ({ figures, manager }) => one(manager && figures.leaderChanges),
+    of: ({ nodeMetrics, manager }) => one(manager && nodeMetrics.leaderChanges),
   },
   natswarm_bus_connections: {
     help: "Connections to this manager's bus: nodes, managers and clients",
-    of: ({ figures, manager }) => one(manager && figures.busConnections),
+    of: ({ nodeMetrics, manager }) => one(manager && nodeMetrics.busConnections),
   },
   natswarm_queue_length: {
     help: 'Queue length: commands and plans on the leader, and unacknowledged task status updates',
-    of: ({ figures }) => by('queue', figures.queues),
+    of: ({ nodeMetrics }) => by('queue', nodeMetrics.queues),
   },
   natswarm_state_index: {
     help: 'Index of the latest state log record on this manager',

@@ -4,7 +4,7 @@ import { limits } from '../../domain/common/limits.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
 
 /** Timeout for a scrape, ms. */
-const patienceMs = 15_000;
+const scrapeTimeoutMs = 15_000;
 const connectionsMax = 32;
 
 /**
@@ -17,7 +17,7 @@ export async function listenMetrics(
   { host, port }: { readonly host: string; readonly port: number },
   socketPath: string,
 ): Promise<() => void> {
-  const answer = (req: IncomingMessage, res: ServerResponse): void => {
+  const respond = (req: IncomingMessage, res: ServerResponse): void => {
     if (req.method !== 'GET' || req.url !== '/metrics') {
       res
         .writeHead(404, { 'Content-Type': 'text/plain' })
@@ -29,16 +29,19 @@ export async function listenMetrics(
       res.end();
     };
     const headers = { accept: req.headers.accept ?? '' };
-    const ask = get({ socketPath, path: '/metrics', headers, timeout: patienceMs }, (from) => {
-      res.writeHead(from.statusCode ?? 502, { 'Content-Type': from.headers['content-type'] });
-      pipeStreams(from, res);
-    });
-    ask.on('timeout', () => ask.destroy(new Error('no answer')));
-    ask.on('error', fail);
+    const request = get(
+      { socketPath, path: '/metrics', headers, timeout: scrapeTimeoutMs },
+      (from) => {
+        res.writeHead(from.statusCode ?? 502, { 'Content-Type': from.headers['content-type'] });
+        pipeStreams(from, res);
+      },
+    );
+    request.on('timeout', () => request.destroy(new Error('no answer')));
+    request.on('error', fail);
   };
   const server = createServer(
-    { maxHeaderSize: limits.requestHeaderBytesMax, requestTimeout: patienceMs },
-    answer,
+    { maxHeaderSize: limits.requestHeaderBytesMax, requestTimeout: scrapeTimeoutMs },
+    respond,
   );
   server.maxConnections = connectionsMax;
   server.listen(port, host);

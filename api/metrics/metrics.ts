@@ -33,12 +33,12 @@ export interface MetricsText {
 
 /** The metrics for Prometheus. Nothing is measured before the first request. */
 export class Metrics {
-  readonly #lasting = new Registry();
+  readonly #processRegistry = new Registry();
 
   constructor(stopwatches: MetricsPorts['stopwatches']) {
-    collectDefaultMetrics({ register: this.#lasting });
+    collectDefaultMetrics({ register: this.#processRegistry });
     for (const { name, help, of, labelNames } of timers) {
-      const registers = [this.#lasting];
+      const registers = [this.#processRegistry];
       const histogram = new Histogram<string>({ name, help, buckets, labelNames, registers });
       const [label] = labelNames;
       stopwatches[of].watch((ms, kind) =>
@@ -51,16 +51,16 @@ export class Metrics {
    * Returns the metrics text for one scrape.
    * @param isOpen whether to use OpenMetrics' format instead of Prometheus' own
    */
-  async answer(shown: GaugeInput, isOpen: boolean): Promise<MetricsText> {
-    const present = new Registry();
+  async render(input: GaugeInput, isOpen: boolean): Promise<MetricsText> {
+    const gaugeRegistry = new Registry();
     for (const [name, { help, of }] of Object.entries(gauges)) {
-      const series = of(shown);
+      const series = of(input);
       if (series.length === 0) continue;
       const labelNames = Object.keys(series[0]?.[1] ?? {});
-      const gauge = new Gauge({ name, help, labelNames, registers: [present] });
+      const gauge = new Gauge({ name, help, labelNames, registers: [gaugeRegistry] });
       for (const [value, labels = {}] of series) gauge.set(labels, value);
     }
-    const all = Registry.merge([this.#lasting, present]);
+    const all = Registry.merge([this.#processRegistry, gaugeRegistry]);
     if (isOpen) all.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
     return { type: all.contentType, text: await all.metrics() };
   }

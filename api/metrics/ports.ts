@@ -1,9 +1,9 @@
-import type { DiskSpace } from '../../domain/common/disk-room.ts';
+import type { DiskSpace } from '../../domain/common/disk-space.ts';
 import type { CertificateTimes, WriteError } from '../../domain/monitoring/problems/problem.ts';
 import type { ServiceSum } from '../../domain/monitoring/usage/node-sums.ts';
 
 /** Metrics of this node that are not in the swarm's state. */
-export interface NodeFigures {
+export interface NodeMetrics {
   /** The file system with the state. */
   readonly disk?: DiskSpace;
   /** The expiry and renewal times of the certificates. Absent outside of a swarm. */
@@ -27,6 +27,6 @@ export interface Timer {
 }
 
 export interface MetricsPorts {
-  readonly node: () => Promise<NodeFigures>;
+  readonly node: () => Promise<NodeMetrics>;
   readonly stopwatches: Readonly<Record<'append' | 'command' | 'plan', Timer>>;
 }

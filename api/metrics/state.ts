@@ -7,7 +7,7 @@ import { problemKinds } from '../../domain/monitoring/problems/problem.ts';
 import { problems } from '../../domain/monitoring/problems/problems.ts';
 import { listedHomes, localVolumeView } from '../view/local-volume.ts';
 import { serviceStatus } from '../view/service.ts';
-import type { NodeFigures } from './ports.ts';
+import type { NodeMetrics } from './ports.ts';
 
 /** A count for each of a fixed set of label values. Zero counts are included, so that alert rules can compare them. */
 export type Counts = Readonly<Record<string, number>>;
@@ -42,16 +42,17 @@ function withTemplateNames(view: View, volume: Volume): Volume {
  * @param now wall clock, ms
  * @param nodeMetrics this manager's own metrics, because it may have problems itself
  */
-export function countState(view: View, now: number, figures: NodeFigures = {}) {
+export function countState(view: View, now: number, nodeMetrics: NodeMetrics = {}) {
   const services = [...view.list('service')];
   const missing = services.map((service) => {
     if (isJob(service)) return 0;
     const { DesiredTasks, RunningTasks } = serviceStatus(service, view.tasksOfService(service.id));
     return Math.max(0, DesiredTasks - RunningTasks);
   });
-  const troubled = problems({ ...figures, view, nextRun }, now).flatMap(({ kind, ids, severity }) =>
-    // Problems of the cluster or of this manager have no IDs, and count once.
-    Array.from({ length: severity === 'notice' ? 0 : Math.max(1, ids.length) }, () => kind),
+  const problemOccurrences = problems({ ...nodeMetrics, view, nextRun }, now).flatMap(
+    ({ kind, ids, severity }) =>
+      // Problems of the cluster or of this manager have no IDs, and count once.
+      Array.from({ length: severity === 'notice' ? 0 : Math.max(1, ids.length) }, () => kind),
   );
   return {
     nodes: countBy(nodeStates, view.list('node'), ({ status }) => status.state),
@@ -62,7 +63,7 @@ export function countState(view: View, now: number, figures: NodeFigures = {}) {
     shortServices: missing.filter((count) => count > 0).length,
     missingTasks: missing.reduce((sum, count) => sum + count, 0),
     updates: countBy(updateStates, services, ({ updateStatus }) => updateStatus?.state),
-    troubles: countBy(problemKinds, troubled, (kind) => kind),
+    troubles: countBy(problemKinds, problemOccurrences, (kind) => kind),
     volumes: listedHomes(view).map((home) => withTemplateNames(view, localVolumeView(view, home))),
     domains: domainsOf(view, now),
     networks: view.count('network'),

@@ -1,5 +1,5 @@
 import type { ChosenEndpoint, ContainerPlace } from '../../actors/agent/ports/networks.ts';
-import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../../domain/orchestration/network/attachable.ts';
 import {
   dnsGatewayLabel,
   ownServersAmong,
@@ -34,7 +34,7 @@ function addressIn(own: unknown): string {
   return wanted.join(' ');
 }
 
-const isCalled = (word: string, { id, name, here }: KnownNetwork): boolean =>
+const refersTo = (word: string, { id, name, here }: KnownNetwork): boolean =>
   word === name || (word !== '' && id.startsWith(word)) || here?.Id === word;
 
 const endpointsIn = (body: unknown): readonly (readonly [string, unknown])[] =>
@@ -48,7 +48,7 @@ export const addressesIn = (
   const { endpointconfig } = lowered(body);
   const given = endpointsIn(body);
   return networks.map((network) =>
-    addressIn(endpointconfig ?? given.find(([word]) => isCalled(word, network))?.[1]),
+    addressIn(endpointconfig ?? given.find(([word]) => refersTo(word, network))?.[1]),
   );
 };
 
@@ -61,7 +61,7 @@ export function aliasesIn(body: unknown): readonly string[] {
 }
 
 /** Returns the DNS servers and options that the request body specifies, or undefined if there are none. */
-export function dnsIn(body: unknown): AttachAsk['dns'] {
+export function dnsIn(body: unknown): AttachRequest['dns'] {
   const { dns, dnsoptions } = lowered(lowered(body)['hostconfig']);
   const textsIn = (list: unknown): string[] =>
     [list].flat().filter((one) => typeof one === 'string');
@@ -71,7 +71,7 @@ export function dnsIn(body: unknown): AttachAsk['dns'] {
 }
 
 /** Returns an existing container's own DNS servers, which follow its gateway in the list. They still apply after a reconnect. */
-export function ownDnsOf(container: unknown): Pick<AttachAsk, 'dns'> {
+export function ownDnsOf(container: unknown): Pick<AttachRequest, 'dns'> {
   const gateway = lowered(lowered(lowered(container)['config'])['labels'])[dnsGatewayLabel];
   const dns = dnsIn(container);
   if (typeof gateway !== 'string' || dns === undefined) return {};
@@ -79,7 +79,7 @@ export function ownDnsOf(container: unknown): Pick<AttachAsk, 'dns'> {
 }
 
 /** The first API version in which a container has a hardware address for each network instead of one for all. */
-export const firstWithAddresses = '1.44';
+export const perNetworkMacVersion = '1.44';
 
 /**
  * Returns the engine's create request for a container on swarm networks, with the assigned addresses and DNS settings.
@@ -96,7 +96,7 @@ export function createContainerBody(
   // the addresses are in the order in which they were requested
   const names = Object.keys(place.endpoints);
   const nameOf = (word: string): string =>
-    names[networks.findIndex((network) => isCalled(word, network))] ?? word;
+    names[networks.findIndex((network) => refersTo(word, network))] ?? word;
   const endpoints = new Map(endpointsIn(body).map(([word, own]) => [nameOf(word), own]));
   for (const [name, endpoint] of Object.entries(place.endpoints))
     endpoints.set(name, endpointWith(endpoints.get(name), endpoint));
@@ -112,7 +112,8 @@ export function createContainerBody(
   };
   return {
     ...fields,
-    ...(first !== undefined && isBefore(version, firstWithAddresses) && { macaddress: first.mac }),
+    ...(first !== undefined &&
+      isBefore(version, perNetworkMacVersion) && { macaddress: first.mac }),
     ...(Object.keys(labels).length > 0 && {
       labels: { ...(fields['labels'] as object | null), ...labels },
     }),

@@ -13,10 +13,12 @@ export async function clusterNetworksAmong(
   deps: Deps,
   words: readonly string[],
 ): Promise<readonly KnownNetwork[]> {
-  const asked = [...new Set(words)].filter((word) => !ofEngine.test(word));
-  if (asked.length === 0) return [];
+  const requested = [...new Set(words)].filter((word) => !ofEngine.test(word));
+  if (requested.length === 0) return [];
   const own = (await engineNetworks(deps.engine)).filter((one) => clusterIdOf(one) === undefined);
-  const others = asked.filter((word) => !own.some(({ Id, Name }) => word === Name || word === Id));
+  const others = requested.filter(
+    (word) => !own.some(({ Id, Name }) => word === Name || word === Id),
+  );
   if (others.length === 0) return [];
   const known = await knownNetworks(deps);
   const { manager } = deps.swarm.local();

@@ -22,10 +22,10 @@ const known = new WeakMap<EngineClient, ReadonlyMap<string, string>>();
 /** Streams an engine response, replacing the IDs of stand-ins with those of their swarm networks. */
 export async function* withClusterIds(
   engine: EngineClient,
-  answer: AsyncIterable<Buffer>,
+  response: AsyncIterable<Buffer>,
 ): AsyncIterable<Buffer> {
   let rest = '';
-  for await (const chunk of answer) {
+  for await (const chunk of response) {
     // the other bytes stay unchanged, and no ID is split: IDs contain no comma
     const text = rest + chunk.toString('latin1');
     const end = text.lastIndexOf(',') + 1;
@@ -51,8 +51,8 @@ async function translated(engine: EngineClient, text: string, field: RegExp): Pr
   const named = Array.from(text.matchAll(field), ([, id = '']) => id);
   if (named.length === 0) return text;
   const before = known.get(engine);
-  const isNews = named.some((id) => before?.has(id) !== true);
-  const ids = before !== undefined && !isNews ? before : await learn(engine, named);
+  const hasUnknownId = named.some((id) => before?.has(id) !== true);
+  const ids = before !== undefined && !hasUnknownId ? before : await refreshIds(engine, named);
   return text.replaceAll(field, (whole, id: string) => whole.replace(id, ids.get(id) ?? id));
 }
 
@@ -60,7 +60,7 @@ async function translated(engine: EngineClient, text: string, field: RegExp): Pr
  * Rebuilds the ID cache from the engine's networks. IDs in `named` that the engine does not list map to themselves, so that a container
  * that refers to a removed network causes no further lookups.
  */
-async function learn(
+async function refreshIds(
   engine: EngineClient,
   named: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {

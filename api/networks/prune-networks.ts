@@ -3,7 +3,7 @@ import { isLeaderless } from '../../domain/common/fault-reasons.ts';
 import type { Network } from '../../domain/model/objects.ts';
 import { standInLabel } from '../../domain/orchestration/network/stand-in.ts';
 import { pruneEngineNetworks } from '../../engine/engine-networks.ts';
-import { type Caller, type Deps, senderIn } from '../call.ts';
+import { type Caller, type Deps, withoutIdempotencyKey } from '../call.ts';
 import { Filters } from '../http/filters.ts';
 import { readNetworkSpec, readServiceSpec } from '../view/readable.ts';
 
@@ -54,16 +54,16 @@ async function pruneCluster(
   const removed: string[] = [];
   for (const { id, spec } of [...view.list('network')].filter(isUnused)) {
     try {
-      await swarm.command('network.remove', { id, ...senderIn(caller) });
+      await swarm.command('network.remove', { id, ...withoutIdempotencyKey(caller) });
       removed.push(readNetworkSpec(spec).Name);
     } catch (error) {
       if (isLeaderless(error)) break;
-      if (!isTaken(error)) throw error;
+      if (!isInUseOrGone(error)) throw error;
     }
   }
   return removed;
 }
 
 /** Reports whether a removal failed because the network is in use again, or has already been removed. */
-const isTaken = (error: unknown): boolean =>
+const isInUseOrGone = (error: unknown): boolean =>
   error instanceof Fault && (error.code === 'FailedPrecondition' || error.code === 'NotFound');

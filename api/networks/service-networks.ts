@@ -17,20 +17,20 @@ interface Spec {
  * everything is left to the manager.
  * @param planned names of networks that are created with the service
  */
-export async function withNetworks(
+export async function withResolvedNetworks(
   deps: Deps,
   spec: unknown,
   planned: readonly string[] = [],
 ): Promise<unknown> {
   if (typeof spec !== 'object' || spec === null) return spec;
   const { Networks, TaskTemplate } = spec as Spec;
-  const asked = [Networks, TaskTemplate?.Networks].flat();
-  if (!asked.some(isToBeFound) || !deps.swarm.local().manager) return spec;
+  const requested = [Networks, TaskTemplate?.Networks].flat();
+  if (!requested.some(needsResolving) || !deps.swarm.local().manager) return spec;
   const known = await knownNetworks(deps);
   const found = (networks: unknown): unknown =>
     Array.isArray(networks)
       ? networks.map((network: unknown) =>
-          isToBeFound(network) && !planned.includes(network.Target)
+          needsResolving(network) && !planned.includes(network.Target)
             ? { ...network, Target: targetOf(known, network.Target) }
             : network,
         )
@@ -44,7 +44,7 @@ export async function withNetworks(
   };
 }
 
-function isToBeFound(network: unknown): network is { readonly Target: string } {
+function needsResolving(network: unknown): network is { readonly Target: string } {
   const target = (network as Attachment | null | undefined)?.Target;
   return typeof target === 'string' && !predefinedNetworks.has(target);
 }

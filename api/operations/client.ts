@@ -5,9 +5,9 @@ import { compareText } from '../../domain/common/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { View } from '../../domain/store/view.ts';
-import { type Deps, senderIn } from '../call.ts';
+import { type Deps, withoutIdempotencyKey } from '../call.ts';
 import { consumersOf, standbyActorsOf } from '../clients/consumer-view.ts';
-import { subjectsHeardBy } from '../clients/subjects.ts';
+import { eventSubjectsOf } from '../clients/subjects.ts';
 import { pick, required } from '../resolve.ts';
 import { metaOf } from '../view/meta.ts';
 import { textOf } from '../view/readable.ts';
@@ -27,30 +27,33 @@ export const clientHandlers: Handlers = {
     const client = get(view, id);
     return {
       ...clientView(view, client),
-      Events: subjectsHeardBy(client),
+      Events: eventSubjectsOf(client),
       Consumers: await consumersOf(view, client, past.read),
       Actors: standbyActorsOf(view, client),
     };
   },
   async 'client.forget'({ swarm }, { id, name }, caller) {
     const { id: client } = get(await swarm.read(), id);
-    await swarm.command('consumer.remove', { client, name, ...senderIn(caller) });
+    await swarm.command('consumer.remove', { client, name, ...withoutIdempotencyKey(caller) });
     return {};
   },
   async 'client.create'(deps, { spec: { Request, ...spec } }, caller) {
-    const made = await deps.swarm.command('client.create', { spec, ...senderIn(caller) });
+    const made = await deps.swarm.command('client.create', {
+      spec,
+      ...withoutIdempotencyKey(caller),
+    });
     const { id } = made as { readonly id: string };
     return grantClient(deps, id, textOf(Request)).catch(async (error: unknown) => {
-      await deps.swarm.command('client.remove', { id, ...senderIn(caller) });
+      await deps.swarm.command('client.remove', { id, ...withoutIdempotencyKey(caller) });
       throw error;
     });
   },
   'client.certify': async (deps, { id, request }) =>
-    grantClient(deps, stored(await deps.swarm.read(), id).id, request),
+    grantClient(deps, getStandaloneClient(await deps.swarm.read(), id).id, request),
   async 'client.remove'({ swarm }, { id }, caller) {
     await swarm.command('client.remove', {
-      id: stored(await swarm.read(), id).id,
-      ...senderIn(caller),
+      id: getStandaloneClient(await swarm.read(), id).id,
+      ...withoutIdempotencyKey(caller),
     });
     return {};
   },
@@ -89,7 +92,7 @@ function get(view: View, word: string): Client {
 }
 
 /** Finds a registered client by ID or name. Throws for a service that acts as a client, because its nodes manage its credentials. */
-function stored(view: View, word: string): Client {
+function getStandaloneClient(view: View, word: string): Client {
   const client = get(view, word);
   if (view.service(client.id) === undefined) return client;
   throw new Fault(

@@ -13,7 +13,7 @@ import { lackOf } from '../../domain/model/engine-disk.ts';
 import { isActive } from '../../domain/orchestration/planners/update-state.ts';
 import { hasBoundData } from '../../domain/orchestration/volume-placement/bound-data.ts';
 import { portDefaultsOf } from '../../engine/port-defaults.ts';
-import { senderIn } from '../call.ts';
+import { withoutIdempotencyKey } from '../call.ts';
 import { getNode } from '../resolve.ts';
 import type { Handlers } from './handler.ts';
 
@@ -70,7 +70,7 @@ export const maintenanceHandlers: Handlers = {
   },
   async 'node.abandon'({ swarm }, request, caller) {
     const { id } = getNode(await swarm.read(), request.id);
-    await swarm.command('node.abandon', { id, ...senderIn(caller) });
+    await swarm.command('node.abandon', { id, ...withoutIdempotencyKey(caller) });
     return { ID: id };
   },
   async 'node.evacuate'({ swarm, wallNow }, request, caller) {
@@ -81,7 +81,7 @@ export const maintenanceHandlers: Handlers = {
     const { leaving, moving, obstacle } = evacuationOf(view, id, wallNow());
     if (request.cancel || obstacle !== undefined)
       for (const service of moving)
-        await swarm.command('service.stay', { id: service.id, ...senderIn(caller) });
+        await swarm.command('service.stay', { id: service.id, ...withoutIdempotencyKey(caller) });
     if (request.cancel) return { Services: [] };
     if (obstacle !== undefined) throw daemonFault('FailedPrecondition', obstacle);
     for (const { service, tasks } of leaving) {
@@ -90,7 +90,11 @@ export const maintenanceHandlers: Handlers = {
         isActive(service) ||
         ids.some((task) => service.moving?.includes(task) && !service.updateStatus);
       if (!isMoving)
-        await swarm.command('service.move', { id: service.id, tasks: ids, ...senderIn(caller) });
+        await swarm.command('service.move', {
+          id: service.id,
+          tasks: ids,
+          ...withoutIdempotencyKey(caller),
+        });
     }
     const services = [...leaving.map(({ service }) => service), ...moving.filter(isActive)];
     const Waiting = obstacleOn(view, id, wallNow(), true);

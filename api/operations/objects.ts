@@ -6,7 +6,7 @@ import { serviceActions } from '../routes/service.ts';
 import { taskActions } from '../routes/task.ts';
 import { forward, type Handlers } from './handler.ts';
 
-interface Asked {
+interface ObjectOperationRequest {
   readonly id: string;
   readonly version: number;
   readonly spec: object;
@@ -21,10 +21,10 @@ const handlersOf = (
   { list, show, create, update, remove }: Partial<ObjectActions>,
 ): Handlers => ({
   [`${noun}.list`]: list,
-  [`${noun}.get`]: show && ((deps: Deps, { id }: Asked) => bodyOf(show(deps, id))),
+  [`${noun}.get`]: show && ((deps: Deps, { id }: ObjectOperationRequest) => bodyOf(show(deps, id))),
   [`${noun}.create`]:
     create &&
-    ((deps: Deps, { spec }: Asked, caller: Caller) =>
+    ((deps: Deps, { spec }: ObjectOperationRequest, caller: Caller) =>
       bodyOf(
         create(deps, caller, {
           spec: noun === 'network' ? networkSpec(spec) : spec,
@@ -33,7 +33,7 @@ const handlersOf = (
       )),
   [`${noun}.update`]:
     update &&
-    ((deps: Deps, { id, version, spec }: Asked, caller: Caller) =>
+    ((deps: Deps, { id, version, spec }: ObjectOperationRequest, caller: Caller) =>
       bodyOf(
         update(
           deps,
@@ -44,7 +44,8 @@ const handlersOf = (
       )),
   [`${noun}.remove`]:
     remove &&
-    ((deps: Deps, { id }: Asked, caller: Caller) => bodyOf(remove(deps, caller, id, deps.closing))),
+    ((deps: Deps, { id }: ObjectOperationRequest, caller: Caller) =>
+      bodyOf(remove(deps, caller, id, deps.closing))),
 });
 
 /**

@@ -4,14 +4,14 @@ import { taskName } from '../../domain/model/objects.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { Balance, type Move } from '../../domain/orchestration/scheduler/balance.ts';
 import { hostOfNode } from '../../domain/store/lookups.ts';
-import { senderIn } from '../call.ts';
+import { withoutIdempotencyKey } from '../call.ts';
 import { getService } from '../resolve.ts';
 import type { Handler } from './handler.ts';
 
 type Rebalanced = ResponseOf<'service.rebalance'>;
 
 /** Tasks that are checked in one turn of the event loop: with thousands of nodes that takes some 20 ms. */
-const looksPerTurn = 10;
+const checksPerTurn = 10;
 
 /** Moves tasks to nodes that were added or have become free since. */
 export const rebalance: Handler<'service.rebalance'> = async (
@@ -27,17 +27,21 @@ export const rebalance: Handler<'service.rebalance'> = async (
   const refused: Rebalanced['Refused'][number][] = [];
   for (const service of services) {
     const found: Move[] = [];
-    let looks = 0;
+    let checks = 0;
     for (const move of balance.movesOf(service)) {
       if (move !== undefined) found.push(move);
       if (found.length === limits.movesMax) break;
-      if (++looks % looksPerTurn === 0) await turns.next();
+      if (++checks % checksPerTurn === 0) await turns.next();
     }
     if (found.length === 0) continue;
     try {
       const tasks = found.map(({ task }) => task.id);
       if (!dryRun)
-        await swarm.command('service.move', { id: service.id, tasks, ...senderIn(caller) });
+        await swarm.command('service.move', {
+          id: service.id,
+          tasks,
+          ...withoutIdempotencyKey(caller),
+        });
       for (const { task, to } of found)
         moves.push({
           Task: taskName(task),

@@ -6,9 +6,9 @@ import { required } from '../resolve.ts';
 import { forward, type Handlers } from './handler.ts';
 
 export const registryHandlers: Handlers = {
-  async 'registry.list'({ swarm }, asked) {
-    asked.filters.allow();
-    return okObjects((await swarm.read()).list('registry'), asked, ({ id, username, meta }) => ({
+  async 'registry.list'({ swarm }, request) {
+    request.filters.allow();
+    return okObjects((await swarm.read()).list('registry'), request, ({ id, username, meta }) => ({
       ID: id,
       Username: username,
       UpdatedAt: new Date(meta.updatedAt).toISOString(),

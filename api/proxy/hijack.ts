@@ -1,16 +1,16 @@
 import { type ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Deps } from '../call.ts';
-import { carry, isBulk } from './carry.ts';
+import { forwardBulk, isBulk } from './bulk-transfer.ts';
 import { describeError, HttpError } from '../http/errors.ts';
-import { answerHeaders, hasOneLength, requestHeaders } from '../http/headers.ts';
+import { responseHeaders, hasOneLength, requestHeaders } from '../http/headers.ts';
 import { type BodyReader, bodyOf } from './hijack-body.ts';
 import { isOwnPath } from '../own-paths.ts';
 import { parseTarget } from '../http/path.ts';
 import { pump, reread, unread } from '../../sockets/pump.ts';
 import { forwardPath, forwardToTask } from '../routes/forward.ts';
 import { type StreamWatch, watchOutcome } from './stream-outcome.ts';
-import { containerPlace, type EnginePlace, mayBeTasks } from './task-containers.ts';
+import { containerPlace, type EnginePlace, mayReferToTask } from './task-containers.ts';
 import { RemoteEngine } from './tunnel-socket.ts';
 import { splitVersion } from '../http/version.ts';
 
@@ -62,7 +62,7 @@ export async function takeOver(
   let place = { engine: deps.engine, path: target.raw };
   try {
     if (forwardPath.test(plain)) return await forwardToTask(deps, target, client, head);
-    if (mayBeTasks(plain)) place = await containerPlace(deps, target);
+    if (mayReferToTask(plain)) place = await containerPlace(deps, target);
   } catch (error) {
     return writeError(client, error);
   }
@@ -74,7 +74,7 @@ export async function takeOver(
     isEndGenuine: () => !(engine instanceof RemoteEngine) || engine.isOutputComplete(),
     onEnd: deps.cutStreams.begin(plain),
   });
-  if (isBulk(req, plain)) carry(engine, req, path, client, first, writeError);
+  if (isBulk(req, plain)) forwardBulk(engine, req, path, client, first, writeError);
   else hijack(place, req, client, first, beginStream);
 }
 
@@ -92,34 +92,34 @@ function hijack(
   }
   delete headers['expect'];
   const toEngine = engine.open({ method: req.method ?? '', path, headers });
-  let isAnswered = false;
+  let hasResponded = false;
   const refuse = (error: unknown): void => {
     toEngine.destroy();
-    if (isAnswered) client.destroy();
+    if (hasResponded) client.destroy();
     else writeError(client, error);
-    isAnswered = true;
+    hasResponded = true;
   };
   const input = clientInput(client, toEngine, bodyOf(req), refuse);
   client.on('close', () => toEngine.destroy());
-  toEngine.on('error', () => refuse(engine.away()));
-  toEngine.on('upgrade', (answer, socket, first) => {
-    isAnswered = true;
+  toEngine.on('error', () => refuse(engine.unavailableError()));
+  toEngine.on('upgrade', (response, socket, first) => {
+    hasResponded = true;
     const watch = beginStream();
-    writeHead(client, answer, [
+    writeHead(client, response, [
       'Connection',
       'Upgrade',
       'Upgrade',
-      answer.headers.upgrade ?? 'tcp',
+      response.headers.upgrade ?? 'tcp',
     ]);
     join(client, socket as Socket, input.release(), first, watch);
   });
-  toEngine.on('response', (answer) => {
-    isAnswered = true;
-    const watch = isRawStream(answer) ? beginStream() : undefined;
-    writeHead(client, answer, watch ? [] : ['Connection', 'close']);
+  toEngine.on('response', (response) => {
+    hasResponded = true;
+    const watch = isRawStream(response) ? beginStream() : undefined;
+    writeHead(client, response, watch ? [] : ['Connection', 'close']);
     const rest = input.release();
-    if (watch) joinAnswer(client, answer, rest, watch);
-    else relayAnswer(client, answer);
+    if (watch) joinResponse(client, response, rest, watch);
+    else relayResponse(client, response);
   });
   toEngine.flushHeaders();
   if (req.headers.expect !== undefined) client.write('HTTP/1.1 100 Continue\r\n\r\n');
@@ -171,12 +171,12 @@ function clientInput(
 /**
  * Reports whether a response is a raw stream. Without an `Upgrade` header, the engine sends 200 and raw bytes until the connection ends.
  */
-const isRawStream = (answer: IncomingMessage): boolean =>
-  answer.statusCode === 200 &&
-  answer.headers['content-length'] === undefined &&
-  answer.headers['transfer-encoding'] === undefined &&
+const isRawStream = (response: IncomingMessage): boolean =>
+  response.statusCode === 200 &&
+  response.headers['content-length'] === undefined &&
+  response.headers['transfer-encoding'] === undefined &&
   /^application\/vnd\.docker\.(?:raw|multiplexed)-stream$/.test(
-    answer.headers['content-type'] ?? '',
+    response.headers['content-type'] ?? '',
   );
 
 /** Copies raw bytes in both directions. The end of one direction is forwarded, and the other stays open. */
@@ -217,33 +217,33 @@ function join(
 }
 
 /** Copies raw bytes in both directions when Node is already parsing the engine's response, as a body without a length. */
-function joinAnswer(
+function joinResponse(
   client: Socket,
-  answer: IncomingMessage,
+  response: IncomingMessage,
   input: Buffer,
   watch: StreamWatch,
 ): void {
-  const { socket: toEngine } = answer;
+  const { socket: toEngine } = response;
   if (input.length > 0) toEngine.write(input);
   client.pipe(toEngine);
-  answer.pipe(client, { end: false });
-  watchOutcome(client, answer, watch);
-  answer.on('error', () => client.destroy());
+  response.pipe(client, { end: false });
+  watchOutcome(client, response, watch);
+  response.on('error', () => client.destroy());
   toEngine.on('error', () => toEngine.destroy());
   toEngine.on('close', () => client.resume());
   client.on('close', () => toEngine.destroy());
 }
 
 /** Relays an ordinary response. The connection cannot carry another request, so it ends with the response. */
-function relayAnswer(client: Socket, answer: IncomingMessage): void {
+function relayResponse(client: Socket, response: IncomingMessage): void {
   client.resume();
-  answer.on('error', () => client.destroy());
-  answer.pipe(client);
+  response.on('error', () => client.destroy());
+  response.pipe(client);
 }
 
-function writeHead(client: Socket, answer: IncomingMessage, more: readonly string[]): void {
-  const headers = [...answerHeaders(answer), ...more];
-  let head = `HTTP/1.1 ${answer.statusCode} ${answer.statusMessage}\r\n`;
+function writeHead(client: Socket, response: IncomingMessage, more: readonly string[]): void {
+  const headers = [...responseHeaders(response), ...more];
+  let head = `HTTP/1.1 ${response.statusCode} ${response.statusMessage}\r\n`;
   for (let i = 0; i + 1 < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`;
   client.write(`${head}\r\n`, 'latin1');
 }

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import { type EngineClient, isRepeatable } from '../../engine/engine-client.ts';
 import type { Deps, RouteCall } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
-import { answerHeaders, hasBody, hasOneLength, requestHeaders } from '../http/headers.ts';
+import { responseHeaders, hasBody, hasOneLength, requestHeaders } from '../http/headers.ts';
 import { bodyWithClusterIds, namesNetworks, withClusterIds } from '../networks/network-ids.ts';
 import { sendError } from '../http/reply.ts';
 
@@ -35,15 +35,15 @@ export function passThrough(
   const toEngine = engine.open({ method, path, headers, reuse });
   const isEdited = namesNetworks(method, path);
   // By the next tick, the parser has seen all that arrived with the head.
-  toEngine.on('response', (answer) =>
-    process.nextTick(relay, answer, res, isEdited ? engine : undefined),
+  toEngine.on('response', (response) =>
+    process.nextTick(relay, response, res, isEdited ? engine : undefined),
   );
   toEngine.on('continue', () => res.writeContinue());
   toEngine.on('error', () => {
     if (res.writableEnded) return;
     // the engine has just closed an idle connection
     if (toEngine.reusedSocket && !res.headersSent) passThrough(deps, call, body, false);
-    else sendError(req, res, identity.headers, engine.away());
+    else sendError(req, res, identity.headers, engine.unavailableError());
   });
   // the rest of a body that the engine does not read is discarded
   toEngine.on('close', () => req.resume());
@@ -65,42 +65,42 @@ function sendBody(req: IncomingMessage, toEngine: ClientRequest): void {
  * Sends the engine's response to the client.
  * @param engine whose network IDs are replaced in the answer
  */
-function relay(answer: IncomingMessage, res: ServerResponse, engine?: EngineClient): void {
+function relay(response: IncomingMessage, res: ServerResponse, engine?: EngineClient): void {
   if (res.headersSent || res.destroyed) {
-    answer.destroy();
+    response.destroy();
     return;
   }
   res.sendDate = false;
   try {
-    const headers = answerHeaders(answer, engine !== undefined);
-    res.writeHead(answer.statusCode ?? 502, answer.statusMessage ?? '', headers);
+    const headers = responseHeaders(response, engine !== undefined);
+    res.writeHead(response.statusCode ?? 502, response.statusMessage ?? '', headers);
   } catch {
     // Node refuses to write this head; there is nothing useful to tell the client
     res.destroy();
     return;
   }
-  if (answer.complete && answer.rawTrailers.length === 0) {
-    sendWhole(answer, res, engine).catch(() => res.destroy());
+  if (response.complete && response.rawTrailers.length === 0) {
+    sendWhole(response, res, engine).catch(() => res.destroy());
     return;
   }
   // streams begin with a head only: the client must receive it before the first line
   res.flushHeaders();
-  const body = engine === undefined ? answer : Readable.from(withClusterIds(engine, answer));
+  const body = engine === undefined ? response : Readable.from(withClusterIds(engine, response));
   body.on('error', () => res.destroy());
-  answer.on('end', () => {
-    if (answer.rawTrailers.length > 0) res.addTrailers(pairs(answer.rawTrailers));
+  response.on('end', () => {
+    if (response.rawTrailers.length > 0) res.addTrailers(pairs(response.rawTrailers));
   });
   body.pipe(res);
 }
 
 /** Sends a response that has arrived completely, as most do. A single write is much cheaper than a stream. */
 async function sendWhole(
-  answer: IncomingMessage,
+  response: IncomingMessage,
   res: ServerResponse,
   engine?: EngineClient,
 ): Promise<void> {
   const chunks: Buffer[] = [];
-  for (let chunk = answer.read(); chunk !== null; chunk = answer.read()) chunks.push(chunk);
+  for (let chunk = response.read(); chunk !== null; chunk = response.read()) chunks.push(chunk);
   const body = Buffer.concat(chunks);
   res.end(engine === undefined ? body : await bodyWithClusterIds(engine, body.toString('latin1')));
 }

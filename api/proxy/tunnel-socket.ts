@@ -9,7 +9,7 @@ import { limits } from '../../domain/common/limits.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
 
 /** How long to wait for the connection, ms. */
-const patienceMs = 10_000;
+const connectTimeoutMs = 10_000;
 
 /** The engine of another node, for one connection. */
 export class RemoteEngine extends EngineClient {
@@ -26,7 +26,7 @@ export class RemoteEngine extends EngineClient {
  * Creates a Unix socket for one connection, which continues through a tunnel: so an engine of another node is reached like the local one.
  * @param dir a private folder of the daemon
  */
-export async function engineThrough(
+export async function engineThroughTunnel(
   dir: string,
   tunnel: ByteStream,
   nodeName: string,
@@ -43,7 +43,7 @@ export async function engineThrough(
     server.close();
     tunnel.close();
   };
-  const unused = setTimeout(giveUp, patienceMs).unref();
+  const unused = setTimeout(giveUp, connectTimeoutMs).unref();
   server.once('connection', () => clearTimeout(unused)).listen(path);
   await once(server, 'listening');
   return new RemoteEngine(path, nodeName, () => connection?.writableFinished === true);

@@ -7,7 +7,7 @@ import { Filters } from '../http/filters.ts';
 import { knownNetworks } from '../networks/known-networks.ts';
 import { containersWithClusterIds } from '../networks/network-ids.ts';
 import { passThrough } from '../proxy/passthrough.ts';
-import { hangUp } from '../http/sink.ts';
+import { disconnectSignal } from '../http/sink.ts';
 
 /** The label that every container of a task has (swarm-compat §3.5). */
 const taskLabel = 'com.docker.swarm.task';
@@ -28,7 +28,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   const [path = '', query] = raw.split('?');
   const params = new URLSearchParams(query);
   const filters = await withEngineNetworks(deps, params.get('filters') ?? '');
-  const wanted = isTask(filters);
+  const wanted = isTaskFilterValue(filters);
   if (wanted === undefined) {
     if (params.has('filters')) params.set('filters', filters);
     return passThrough(
@@ -43,7 +43,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   const rest = JSON.parse(filters) as Record<string, unknown>;
   delete rest['is-task'];
   params.set('filters', JSON.stringify(rest));
-  const signal = hangUp(res, deps.closing);
+  const signal = disconnectSignal(res, deps.closing);
   const containers = (await deps.engine.forward(
     `${path}?${params.toString()}`,
     signal,
@@ -72,7 +72,7 @@ async function withEngineNetworks(deps: Deps, text: string): Promise<string> {
 }
 
 /** Returns the value of the `is-task` filter, or undefined if it is absent or invalid. The engine reports an invalid one. */
-function isTask(text: string): boolean | undefined {
+function isTaskFilterValue(text: string): boolean | undefined {
   if (!text.includes('is-task')) return undefined;
   try {
     const values = Filters.parse(text).get('is-task');

@@ -7,12 +7,12 @@ import { dependencyView } from '../view/dependency.ts';
 
 /** Returns the actions for secrets or configs, which the code calls dependencies of a task. */
 const dependencyActions = (kind: DependencyKind): ObjectActions => ({
-  async list({ swarm }, asked) {
-    const { filters } = asked;
+  async list({ swarm }, request) {
+    const { filters } = request;
     const view = await swarm.read();
     filters.allow('id', 'label', 'name', ...(kind === 'secret' ? ['names'] : []));
     const found = newest(view, kind).filter((dependency) => matches(filters, dependency));
-    return okObjects(found, asked, (dependency) => dependencyView(kind, dependency));
+    return okObjects(found, request, (dependency) => dependencyView(kind, dependency));
   },
   async show({ swarm }, word) {
     return ok(dependencyView(kind, get(await swarm.read(), kind, word)));

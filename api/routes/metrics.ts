@@ -15,47 +15,47 @@ export function metricsRoutes({ swarm, identity, wallNow }: Deps, ports: Metrics
     (metrics ??= import('../metrics/metrics.ts').then(
       (module) => new module.Metrics(ports.stopwatches),
     ));
-  const answers = new Map<
+  const responses = new Map<
     boolean,
-    { readonly at: number; readonly answer: Promise<MetricsText> }
+    { readonly at: number; readonly response: Promise<MetricsText> }
   >();
-  const answerOf = (isOpen: boolean): Promise<MetricsText> => {
-    const last = answers.get(isOpen);
-    if (last !== undefined && Math.abs(wallNow() - last.at) < freshMs) return last.answer;
-    const answer = Promise.all([load(), show(swarm, ports, wallNow())]).then(([of, shown]) =>
-      of.answer(shown, isOpen),
+  const cachedResponse = (isOpen: boolean): Promise<MetricsText> => {
+    const last = responses.get(isOpen);
+    if (last !== undefined && Math.abs(wallNow() - last.at) < freshMs) return last.response;
+    const response = Promise.all([load(), gaugeInput(swarm, ports, wallNow())]).then(
+      ([of, input]) => of.render(input, isOpen),
     );
-    answers.set(isOpen, { at: wallNow(), answer });
-    return answer;
+    responses.set(isOpen, { at: wallNow(), response });
+    return response;
   };
   return {
     'GET /metrics': async ({ req, res }) => {
       const isOpen = req.headers.accept?.includes('application/openmetrics-text') === true;
-      const { type, text } = await answerOf(isOpen);
+      const { type, text } = await cachedResponse(isOpen);
       res.writeHead(200, { ...identity.headers, 'Content-Type': type }).end(text);
       return undefined;
     },
   };
 }
 
-async function show(
+async function gaugeInput(
   swarm: Deps['swarm'],
   { node }: MetricsPorts,
   now: number,
 ): Promise<GaugeInput> {
   const local = swarm.local();
-  const shown = { local, version: builtVersion, figures: await node() };
-  if (!local.manager) return shown;
+  const input = { local, version: builtVersion, nodeMetrics: await node() };
+  if (!local.manager) return input;
   const leader = swarm.leaderId();
   const manager = { hasLeader: leader !== '', isLeader: leader === local.nodeId };
   // Without a leader, a read would only wait, and the response would be too late.
   const view = manager.hasLeader ? await swarm.read().catch(() => undefined) : undefined;
-  if (view === undefined) return { ...shown, manager };
+  if (view === undefined) return { ...input, manager };
   const { index } = view;
   const state = {
     index,
     clusterId: view.cluster()?.id ?? '',
-    ...countState(view, now, shown.figures),
+    ...countState(view, now, input.nodeMetrics),
   };
-  return { ...shown, manager, state };
+  return { ...input, manager, state };
 }

@@ -10,7 +10,7 @@ import {
   addressesIn,
   aliasesIn,
   connectBody,
-  firstWithAddresses,
+  perNetworkMacVersion,
   ownDnsOf,
 } from '../networks/attached-body.ts';
 import {
@@ -53,15 +53,15 @@ import { isBefore } from '../http/version.ts';
 import { networkView, predefinedNetworkView } from '../view/network.ts';
 import { inspectedNetwork, standInView } from '../view/network-use.ts';
 
-type Answer = (deps: Deps, call: RouteCall) => Promise<RouteReply | undefined>;
+type NetworkHandler = (deps: Deps, call: RouteCall) => Promise<RouteReply | undefined>;
 
 /** Returns Docker's /networks routes (swarm-compat §2.8), which present the swarm's networks and the engine's as one set. */
 export function networkRoutes(deps: Deps): Routes {
   /** Wraps a handler so that requests pass through outside of a swarm, where only the engine has networks. */
   const merged =
-    (answer: Answer): Handler =>
+    (handle: NetworkHandler): Handler =>
     async (call) =>
-      deps.swarm.local().state === 'inactive' ? passThrough(deps, call) : answer(deps, call);
+      deps.swarm.local().state === 'inactive' ? passThrough(deps, call) : handle(deps, call);
   return {
     'GET /networks': merged(async (_, { query }) => networkActions.list(deps, listRequest(query))),
     'GET /networks/{id}': merged(inspect),
@@ -326,7 +326,7 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
   requireAttachable([network]);
   const json = await readJson(req);
   const container = await containerIn(deps, json);
-  const former = placeOf(container, network);
+  const former = connectedNetworkName(container, network);
   if (former !== undefined && container.State?.Running === true)
     throw new HttpError(403, `${nameOf(container)} is already attached to network ${network.name}`);
   const place = await deps.swarm.attach({
@@ -338,8 +338,8 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
   // a stopped container exchanges its old addresses for the new ones
   if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
   const [name = network.name] = Object.keys(place.endpoints);
-  const spoken = isBefore(version, firstWithAddresses) ? firstWithAddresses : version;
-  const raw = `/v${spoken}/networks/${encodeURIComponent(name)}/connect`;
+  const engineVersion = isBefore(version, perNetworkMacVersion) ? perNetworkMacVersion : version;
+  const raw = `/v${engineVersion}/networks/${encodeURIComponent(name)}/connect`;
   return passThrough(deps, { ...call, raw }, Buffer.from(JSON.stringify(connectBody(json, place))));
 }
 
@@ -351,7 +351,7 @@ function containerIn({ engine }: Deps, body: unknown): Promise<InspectedContaine
 const nameOf = ({ Name }: InspectedContainer): string => Name.replace(/^\//, '');
 
 /** Returns the engine's name of the network if the container is already connected to it. */
-const placeOf = (
+const connectedNetworkName = (
   { NetworkSettings }: InspectedContainer,
   { id, name, here, more = [] }: KnownNetwork,
 ): string | undefined => {
@@ -372,6 +372,6 @@ async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
     return passThrough(deps, here === undefined ? call : to(here.Id));
   // the container is on one of its subnets
   const json = await readJson(req);
-  const own = placeOf(await containerIn(deps, json), network) ?? network.name;
+  const own = connectedNetworkName(await containerIn(deps, json), network) ?? network.name;
   return passThrough(deps, to(encodeURIComponent(own)), Buffer.from(JSON.stringify(json)));
 }

@@ -6,7 +6,7 @@ import { HttpError } from '../http/errors.ts';
 import type { Filters } from '../http/filters.ts';
 import { untilPromoted, untilReleased } from '../promotion.ts';
 import { findNode, getNode, unknownObject } from '../resolve.ts';
-import { hangUp } from '../http/sink.ts';
+import { disconnectSignal } from '../http/sink.ts';
 import { reasonsOr } from '../view/meta.ts';
 import { explainedNode, nodeView } from '../view/node.ts';
 import { readDescription, readNodeSpec } from '../view/readable.ts';
@@ -17,24 +17,30 @@ export const nodeRoutes = (deps: Deps): Routes => ({
   ...objectRoutes(deps, 'node', nodeActions),
   'DELETE /nodes/{id}': async ({ res, query, id, caller }) => {
     query.check();
-    return nodeActions.remove(deps, caller, id, hangUp(res, deps.closing), query.flag('force'));
+    return nodeActions.remove(
+      deps,
+      caller,
+      id,
+      disconnectSignal(res, deps.closing),
+      query.flag('force'),
+    );
   },
 });
 
 export const nodeActions: Omit<ObjectActions, 'create'> = {
-  async list({ swarm }, asked) {
-    const { filters } = asked;
+  async list({ swarm }, request) {
+    const { filters } = request;
     const view = await swarm.read();
     filters.allow('id', 'label', 'membership', 'name', 'node.label', 'role');
-    const roles = chosen(filters, 'role', ['worker', 'manager']);
-    const memberships = chosen(filters, 'membership', ['pending', 'accepted']);
+    const roles = enumFilterValues(filters, 'role', ['worker', 'manager']);
+    const memberships = enumFilterValues(filters, 'membership', ['pending', 'accepted']);
     const leader = swarm.leaderId();
     const found = [...view.list('node')]
       .filter((node) => matches(filters, node))
       .filter((node) => roles === undefined || roles.includes(node.role))
       // every node is accepted
       .filter(() => memberships === undefined || memberships.includes('accepted'));
-    return okObjects(found, asked, (node) => nodeView(node, leader));
+    return okObjects(found, request, (node) => nodeView(node, leader));
   },
 
   async show({ swarm }, word) {
@@ -77,7 +83,7 @@ function matches(filters: Filters, { id, spec, description: stored }: Node): boo
 }
 
 /** Returns the lower-case values of a filter with fixed choices, or undefined if it is not used. Throws for an unknown value. */
-export function chosen(
+export function enumFilterValues(
   filters: Filters,
   key: string,
   known: readonly string[],

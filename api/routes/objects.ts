@@ -1,6 +1,6 @@
 import { type Deps, listRequest, type ObjectActions, type Routes } from '../call.ts';
 import { readJson } from '../http/body.ts';
-import { hangUp } from '../http/sink.ts';
+import { disconnectSignal } from '../http/sink.ts';
 
 type Actions = Pick<ObjectActions, 'list' | 'show'> & Partial<ObjectActions>;
 
@@ -16,7 +16,12 @@ export function objectRoutes(deps: Deps, kind: string, actions: Actions): Routes
   if (update)
     routes[`POST /${kind}s/{id}/update`] = async ({ req, res, id, query, caller, version }) => {
       const given = { id, spec: await readJson(req), version: query.version(kind) };
-      return update(deps, caller, { ...given, apiVersion: version }, hangUp(res, deps.closing));
+      return update(
+        deps,
+        caller,
+        { ...given, apiVersion: version },
+        disconnectSignal(res, deps.closing),
+      );
     };
   if (remove)
     routes[`DELETE /${kind}s/{id}`] = ({ id, caller }) => remove(deps, caller, id, deps.closing);

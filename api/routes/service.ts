@@ -1,8 +1,8 @@
 import { listIn } from '../../domain/store/kinds/kind.ts';
 import { isPinned } from '../../engine/docker-config.ts';
-import { mayMeanOther } from '../../domain/interface/commands/local-images.ts';
+import { mayReferToOtherImage } from '../../domain/interface/commands/local-images.ts';
 import { loginFor } from '../../domain/orchestration/images/credentials.ts';
-import { withKeptDigest } from '../../domain/orchestration/images/kept-digest.ts';
+import { withPreservedDigest } from '../../domain/orchestration/images/preserved-digest.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { LocalImage, ServiceSpec } from '../../domain/model/spec.ts';
 import { serviceReasons } from '../../domain/orchestration/planners/reasons.ts';
@@ -12,7 +12,7 @@ import { readJson } from '../http/body.ts';
 import type { Deps, ObjectActions, RouteCall, Routes } from '../call.ts';
 import { isFromCli, listRequest, ok, okObjects } from '../call.ts';
 import { findService, getService, unknownObject } from '../resolve.ts';
-import { withNetworks } from '../networks/service-networks.ts';
+import { withResolvedNetworks } from '../networks/service-networks.ts';
 import { isBefore } from '../http/version.ts';
 import { reasonsOr } from '../view/meta.ts';
 import { fieldsOrNone, readServiceSpec } from '../view/readable.ts';
@@ -29,9 +29,9 @@ import { loginWarnings } from './registry.ts';
 export function serviceRoutes(deps: Deps): Routes {
   return {
     'GET /services': async ({ query, version }) => {
-      const asked = listRequest(query);
+      const request = listRequest(query);
       const withStatus = !isBefore(version, '1.41') && query.strictFlag('status', true);
-      return serviceActions.list(deps, { ...asked, withStatus });
+      return serviceActions.list(deps, { ...request, withStatus });
     },
     'POST /services/create': async (call) => {
       const spec = await readJson(call.req);
@@ -87,7 +87,7 @@ function isScaleCommand(call: RouteCall, spec: unknown): boolean {
 }
 
 /** Resolves the spec's image name to the nodes' local builds, unless it is pinned or must mean the same image as in `before`. */
-export async function imagesMeant(
+export async function resolveSpecImages(
   deps: Deps,
   spec: unknown,
   before?: ServiceSpec,
@@ -96,9 +96,9 @@ export async function imagesMeant(
   const { Image: image } = fieldsOrNone(template['ContainerSpec']);
   // An image that is pinned to a digest comes from a registry.
   if (typeof image !== 'string' || image === '' || isPinned(image)) return {};
-  if (!mayMeanOther(before, image, template['ForceUpdate'])) return {};
+  if (!mayReferToOtherImage(before, image, template['ForceUpdate'])) return {};
   const [{ images, silent }, warnings] = await Promise.all([
-    deps.swarm.imagesMeant(image),
+    deps.swarm.resolveLocalImages(image),
     loginWarnings(deps, image),
   ]);
   if (silent.length === 0) return { images, warnings };
@@ -113,11 +113,11 @@ export async function withImages(
   service: Service | undefined,
   isDeploy: boolean,
 ): Promise<{ spec: unknown; images?: readonly LocalImage[]; warnings: readonly string[] }> {
-  const { warnings = [], ...images } = await imagesMeant(deps, spec, service?.spec);
+  const { warnings = [], ...images } = await resolveSpecImages(deps, spec, service?.spec);
   const image = service?.spec.TaskTemplate.ContainerSpec.Image;
   // without a login, a local image may be meant
   const mayKeep = isDeploy && image && loginFor(await deps.swarm.read(), image);
-  const kept = mayKeep ? withKeptDigest(spec, service?.spec) : undefined;
+  const kept = mayKeep ? withPreservedDigest(spec, service?.spec) : undefined;
   return kept
     ? { spec: kept.spec, warnings: [...warnings, kept.warning] }
     : { ...images, spec, warnings };
@@ -146,8 +146,8 @@ function listItem(view: View, service: Service, withStatus: boolean): object {
 }
 
 export const serviceActions: ObjectActions = {
-  async list({ swarm }, asked) {
-    const { filters, withStatus = false } = asked;
+  async list({ swarm }, request) {
+    const { filters, withStatus = false } = request;
     const view = await swarm.read();
     filters.allow('id', 'label', 'mode', 'name', 'runtime');
     const found = [...view.list('service')].filter(
@@ -158,7 +158,7 @@ export const serviceActions: ObjectActions = {
         filters.exact('mode', modeOf(service)) &&
         filters.runtime(readServiceSpec(service.spec).TaskTemplate),
     );
-    return okObjects(found, asked, (service) => listItem(view, service, withStatus));
+    return okObjects(found, request, (service) => listItem(view, service, withStatus));
   },
 
   async show({ swarm }, word, { withDefaults = false, withStatus = true } = {}) {
@@ -172,8 +172,8 @@ export const serviceActions: ObjectActions = {
 
   async create(deps, caller, given) {
     checkServiceBody(given.spec);
-    const spec = await withNetworks(deps, given.spec);
-    const { warnings, ...images } = await imagesMeant(deps, spec);
+    const spec = await withResolvedNetworks(deps, given.spec);
+    const { warnings, ...images } = await resolveSpecImages(deps, spec);
     const body = { ...given, ...images, spec, ...caller };
     const made = await deps.swarm.command('service.create', body);
     const { id } = made as { readonly id: string };
@@ -182,7 +182,7 @@ export const serviceActions: ObjectActions = {
 
   async update(deps, caller, given) {
     checkServiceBody(given.spec);
-    const spec = await withNetworks(deps, given.spec);
+    const spec = await withResolvedNetworks(deps, given.spec);
     const view = await deps.swarm.read();
     const service = findService(view, given.id);
     if (service === undefined) {

@@ -3,7 +3,14 @@ import type { Cluster } from '../../domain/model/objects.ts';
 import { decodeInitRequest } from '../../domain/spec/cluster.ts';
 import { always, decode, listType, struct, textType } from '../../domain/model/decode.ts';
 import { readJson } from '../http/body.ts';
-import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';
+import {
+  type Deps,
+  ok,
+  type RouteCall,
+  type RouteReply,
+  type Routes,
+  withoutIdempotencyKey,
+} from '../call.ts';
 import { swarmView } from '../view/cluster.ts';
 
 const joinType = struct('swarm.JoinRequest', {
@@ -80,7 +87,7 @@ async function update({ swarm }: Deps, call: RouteCall): Promise<RouteReply> {
     rotateWorkerToken: query.strictFlag('rotateWorkerToken', false),
     rotateManagerToken: query.strictFlag('rotateManagerToken', false),
     rotateManagerUnlockKey: query.strictFlag('rotateManagerUnlockKey', false),
-    ...senderIn(call.caller),
+    ...withoutIdempotencyKey(call.caller),
   });
   return ok();
 }

@@ -7,7 +7,7 @@ import { describeError, HttpError } from '../http/errors.ts';
 import { EventStream } from '../events/stream.ts';
 import { Filters } from '../http/filters.ts';
 import { parseTimestamp } from '../http/query.ts';
-import { hangUp, Sink } from '../http/sink.ts';
+import { disconnectSignal, Sink } from '../http/sink.ts';
 import { cappedVersion, type EngineVersion } from '../http/version.ts';
 import { mergeInfo, swarmHeader, swarmInfo } from '../view/info.ts';
 
@@ -23,7 +23,7 @@ export function systemRoutes(deps: Deps): Routes {
 }
 
 /** Updates the API's versions and headers from a ping of the engine. If the engine does not respond, nothing changes. */
-export async function meetEngine({ engine, identity }: Deps): Promise<void> {
+export async function refreshEngineIdentity({ engine, identity }: Deps): Promise<void> {
   const signal = AbortSignal.timeout(limits.enginePingMs);
   try {
     const headers = await pingHeaders(engine, signal);
@@ -39,7 +39,7 @@ export async function meetEngine({ engine, identity }: Deps): Promise<void> {
 const isKnown = new WeakSet<object>();
 
 async function ping(deps: Deps, { req, res }: RouteCall): Promise<undefined> {
-  await meetEngine(deps);
+  await refreshEngineIdentity(deps);
   const { identity, swarm } = deps;
   const body = req.method === 'HEAD' ? '' : 'OK';
   res.writeHead(200, {
@@ -59,9 +59,9 @@ async function ping(deps: Deps, { req, res }: RouteCall): Promise<undefined> {
  * Returns the engine's version with a capped API version. Some clients read that here instead of from a ping, and use it for every request.
  */
 async function version(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
-  await meetEngine(deps);
-  const answer = await deps.engine.forward(raw, hangUp(res, deps.closing));
-  return ok(cappedVersion(answer as EngineVersion, deps.identity.maxVersion));
+  await refreshEngineIdentity(deps);
+  const response = await deps.engine.forward(raw, disconnectSignal(res, deps.closing));
+  return ok(cappedVersion(response as EngineVersion, deps.identity.maxVersion));
 }
 
 async function info(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
@@ -76,7 +76,7 @@ async function info(deps: Deps, { raw, res }: RouteCall): Promise<RouteReply> {
  */
 async function engineInfo(deps: Deps, raw: string, res: RouteCall['res']): Promise<unknown> {
   try {
-    return await deps.engine.forward(raw, hangUp(res, deps.closing));
+    return await deps.engine.forward(raw, disconnectSignal(res, deps.closing));
   } catch (error) {
     if (deps.swarm.local().state === 'inactive' || describeError(error).status !== 503) throw error;
     return { Warnings: [`WARNING: ${describeError(error).message}`] };
@@ -103,7 +103,7 @@ async function events(deps: Deps, { query, res, raw }: RouteCall): Promise<undef
   const filtersText = query.get('filters');
   const filters = Filters.parse(filtersText);
   deps.readers.open(res);
-  const signal = hangUp(res, deps.closing);
+  const signal = disconnectSignal(res, deps.closing);
   res.writeHead(200, { ...deps.identity.headers, 'Content-Type': 'application/json' });
   res.flushHeaders();
   const { engine, recorder, wallNow } = deps;

@@ -8,7 +8,14 @@ import { taskName } from '../../domain/model/objects.ts';
 import { tasksUsing } from '../../domain/orchestration/volume-placement/claims.ts';
 import { aborted, pause, systemClock } from '../../lib/clock.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { type Deps, ok, type RouteCall, type RouteReply, type Routes, senderIn } from '../call.ts';
+import {
+  type Deps,
+  ok,
+  type RouteCall,
+  type RouteReply,
+  type Routes,
+  withoutIdempotencyKey,
+} from '../call.ts';
 import { responseOf } from '../operations/handler.ts';
 import { nodeOfVolume } from '../operations/volume.ts';
 import { sendAll } from '../proxy/tunnel-socket.ts';
@@ -44,7 +51,7 @@ async function importArchive(
   const view = await swarm.read();
   const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
   const [overwrite, implicit] = ['overwrite', 'implicit'].map((name) => query.get(name) === 'true');
-  const body = { id, node, to, overwrite, implicit, ...senderIn(caller) };
+  const body = { id, node, to, overwrite, implicit, ...withoutIdempotencyKey(caller) };
   const result = (await swarm.command('home.import', body)) as { readonly id: string };
   for (; !closing.aborted; await pause(systemClock, 100, closing)) {
     const { transfer } = requireHome(await swarm.read(), id);

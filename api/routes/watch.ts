@@ -7,14 +7,14 @@ import { systemClock } from '../../lib/clock.ts';
 import { readJson } from '../http/body.ts';
 import { type Deps, type Handler, ok, type Routes, type RouteCall } from '../call.ts';
 import { HttpError } from '../http/errors.ts';
-import type { MetricsPorts, NodeFigures } from '../metrics/ports.ts';
+import type { MetricsPorts, NodeMetrics } from '../metrics/ports.ts';
 import { getTask } from '../resolve.ts';
-import { hangUp } from '../http/sink.ts';
+import { disconnectSignal } from '../http/sink.ts';
 import { Turns } from '../turns.ts';
 import { fieldsOrNone, textOf } from '../view/readable.ts';
 import { WatchFeed } from '../watch/feed.ts';
 import { Lag } from '../watch/lag.ts';
-import { type PastPage, type PastQuestion, past } from '../watch/past.ts';
+import { type PastPage, type PastEventsQuery, past } from '../watch/past.ts';
 import { rehearse } from '../watch/preview.ts';
 import type { Place } from '../watch/recent-lines.ts';
 import { historiesAround } from '../watch/rewind/history.ts';
@@ -22,7 +22,7 @@ import { stateAt } from '../watch/rewind/state.ts';
 import { whyOf } from '../watch/why.ts';
 
 /** A preview pauses this many times as long as it has worked, so that all previews together use at most a fifth of a CPU. */
-const previewRest = 4;
+const previewPauseFactor = 4;
 
 /** Returns natswarm's own routes for what the dashboard needs beyond Docker's API. */
 export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
@@ -33,13 +33,13 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
     'GET /natswarm/watch': (call) => watch(deps, feed, call),
     'GET /natswarm/events': async (call) => {
       await swarm.read();
-      return ok(await readPast(questionIn(call)));
+      return ok(await readPast(pastQueryOf(call)));
     },
     'GET /natswarm/past': (call) => {
       const at = wholeNumber('at', call.query.get('at'));
       return onCopy(call, async (view, rest) => {
         const times = { at, now: wallNow() };
-        const histories = await historiesAround(at, (asked) => rest().then(() => readPast(asked)));
+        const histories = await historiesAround(at, (query) => rest().then(() => readPast(query)));
         return stateAt(view, histories, times, rest);
       });
     },
@@ -59,8 +59,8 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
   };
 }
 
-async function readPast(question: PastQuestion): Promise<PastPage> {
-  const page = await past.read(question);
+async function readPast(query: PastEventsQuery): Promise<PastPage> {
+  const page = await past.read(query);
   if (page === undefined) throw new Fault('Unavailable', 'the manager is still starting');
   return page;
 }
@@ -69,7 +69,7 @@ type Work = (view: View, rest: () => Promise<void>) => Promise<object>;
 
 /** Returns a function that runs work on a copy of the state, with limits for memory and CPU time. */
 function copyWork({ swarm, closing }: Deps): (call: RouteCall, work: Work) => ReturnType<Handler> {
-  const turns = new Turns(previewRest);
+  const turns = new Turns(previewPauseFactor);
   let open = 0;
   return async ({ res }, work) => {
     const view = await swarm.read();
@@ -79,7 +79,7 @@ function copyWork({ swarm, closing }: Deps): (call: RouteCall, work: Work) => Re
         `${limits.previewsMax} previews or past states are already in progress; try again`,
       );
     open += 1;
-    const scope = hangUp(res, closing);
+    const scope = disconnectSignal(res, closing);
     const rest = async (): Promise<void> => {
       await turns.next(scope);
       if (scope.aborted) throw new HttpError(499, 'the client hung up');
@@ -97,7 +97,7 @@ function feedOf(
   { swarm, turns, wallNow, log, closing }: Deps,
   metrics: MetricsPorts | undefined,
 ): WatchFeed {
-  const figures = async (): Promise<NodeFigures> => {
+  const nodeMetrics = async (): Promise<NodeMetrics> => {
     try {
       return (await metrics?.node()) ?? {};
     } catch {
@@ -106,7 +106,7 @@ function feedOf(
   };
   const newStream = (): string => randomBytes(8).toString('hex');
   const clock = systemClock;
-  return new WatchFeed({ swarm, turns, clock, wallNow, newStream, figures, log, closing });
+  return new WatchFeed({ swarm, turns, clock, wallNow, newStream, nodeMetrics, log, closing });
 }
 
 /** Streams everything that the dashboard draws, and then its changes, as JSON lines (`api/watch/rows.ts`) until the client disconnects. */
@@ -147,7 +147,7 @@ function placeIn({ query }: RouteCall): Place | undefined {
 }
 
 /** Parses a query for past events. `only=service,task.failed` selects whole kinds, or single actions of a kind. */
-function questionIn({ query }: RouteCall): PastQuestion {
+function pastQueryOf({ query }: RouteCall): PastEventsQuery {
   const [after, part] = query.get('after').split('.', 2);
   const only = new Set(query.get('only').split(',').filter(Boolean));
   return {

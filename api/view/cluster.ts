@@ -1,7 +1,7 @@
 import { wantedRootPem } from '../../domain/managers/ca/signing.ts';
 import type { Cluster } from '../../domain/model/objects.ts';
 import type { ClusterSpec } from '../../domain/model/spec.ts';
-import { filled, metaOf } from './meta.ts';
+import { omitEmptyField, metaOf } from './meta.ts';
 import { fieldsOrNone, readClusterSpec, textOf, unsignedOf } from './readable.ts';
 
 /** TLSInfo of Docker's API. */
@@ -17,21 +17,21 @@ export type ReadTlsInfo = (certPem: string) => RootInfo;
 function specView(spec: ClusterSpec) {
   const { Raft, CAConfig } = spec;
   return {
-    ...filled('Name', spec.Name),
+    ...omitEmptyField('Name', spec.Name),
     Labels: spec.Labels,
     Orchestration: { TaskHistoryRetentionLimit: spec.Orchestration.TaskHistoryRetentionLimit },
     Raft: {
-      ...filled('SnapshotInterval', Raft.SnapshotInterval),
+      ...omitEmptyField('SnapshotInterval', Raft.SnapshotInterval),
       KeepOldSnapshots: Raft.KeepOldSnapshots,
-      ...filled('LogEntriesForSlowFollowers', Raft.LogEntriesForSlowFollowers),
+      ...omitEmptyField('LogEntriesForSlowFollowers', Raft.LogEntriesForSlowFollowers),
       ElectionTick: Raft.ElectionTick,
       HeartbeatTick: Raft.HeartbeatTick,
     },
-    Dispatcher: filled('HeartbeatPeriod', spec.Dispatcher.HeartbeatPeriod),
+    Dispatcher: omitEmptyField('HeartbeatPeriod', spec.Dispatcher.HeartbeatPeriod),
     CAConfig: {
-      ...filled('NodeCertExpiry', CAConfig.NodeCertExpiry),
-      ...filled('ExternalCAs', CAConfig.ExternalCAs),
-      ...filled('ForceRotate', CAConfig.ForceRotate),
+      ...omitEmptyField('NodeCertExpiry', CAConfig.NodeCertExpiry),
+      ...omitEmptyField('ExternalCAs', CAConfig.ExternalCAs),
+      ...omitEmptyField('ForceRotate', CAConfig.ForceRotate),
     },
     TaskDefaults: {},
     EncryptionConfig: { AutoLockManagers: spec.EncryptionConfig.AutoLockManagers },

@@ -2,7 +2,7 @@ import type { View } from '../../domain/store/view.ts';
 import { builtVersion } from '../../domain/common/version.ts';
 import type { LocalState } from '../ports.ts';
 import { clusterView, type ReadTlsInfo } from './cluster.ts';
-import { filled } from './meta.ts';
+import { omitEmptyField } from './meta.ts';
 
 const twoManagersWarning = `WARNING: Running Swarm in a two-manager configuration. This configuration provides
          no fault tolerance, and poses a high risk to lose control over the cluster.
@@ -42,8 +42,8 @@ function clusterPart(view: View, readTlsInfo: ReadTlsInfo) {
   let managers = 0;
   for (const node of view.list('node')) if (node.manager !== undefined) managers += 1;
   return {
-    ...filled('Nodes', view.count('node')),
-    ...filled('Managers', managers),
+    ...omitEmptyField('Nodes', view.count('node')),
+    ...omitEmptyField('Managers', managers),
     ...(cluster === undefined ? {} : { Cluster: clusterView(cluster, readTlsInfo) }),
     ...(managers === 2 ? { Warnings: [twoManagersWarning] } : {}),
   };

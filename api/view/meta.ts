@@ -36,7 +36,7 @@ export function metaOf({ id, meta }: Stored) {
 }
 
 /** Returns `{ [key]: value }`, or `{}` if the value is empty or zero, like Go's `omitempty`. */
-export const filled = <K extends string, V extends string | number | object>(
+export const omitEmptyField = <K extends string, V extends string | number | object>(
   key: K,
   value: V | undefined,
 ): { readonly [P in K]?: V } =>

@@ -7,7 +7,7 @@ import {
   standInLabel,
 } from '../../domain/orchestration/network/stand-in.ts';
 import type { NetworkResource } from '../../engine/engine-networks.ts';
-import { filled } from './meta.ts';
+import { omitEmptyField } from './meta.ts';
 import { networkView } from './network.ts';
 import { readNetworkSpec } from './readable.ts';
 
@@ -30,11 +30,11 @@ export function inspectedNetwork(
   return {
     ...networkView(network),
     ...(here !== undefined && { Containers: here.Containers ?? {}, Labels }),
-    ...filled(
+    ...omitEmptyField(
       'Peers',
       nodes.map(({ id, addr }) => ({ Name: id, IP: addr })),
     ),
-    ...(isVerbose && filled('Services', servicesOf(rows, nodes))),
+    ...(isVerbose && omitEmptyField('Services', servicesOf(rows, nodes))),
   };
 }
 

@@ -6,7 +6,7 @@ import { ipv6Of } from '../../domain/orchestration/network/dual-stack.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../domain/common/ipv4.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
 import type { View } from '../../domain/store/view.ts';
-import { filled, goTime, metaOf, sorted } from './meta.ts';
+import { omitEmptyField, goTime, metaOf, sorted } from './meta.ts';
 import {
   fieldsOrNone,
   readAddresses,
@@ -105,7 +105,7 @@ function rangeViews(overlay: unknown, rangeKey: 'IPRange' | 'Range') {
   const ranges = [...subnets, ...subnets.flatMap(({ ipv6 }) => ipv6 ?? [])];
   return ranges.map(({ subnet, range, gateway }) => ({
     Subnet: subnet,
-    ...filled(rangeKey, range),
+    ...omitEmptyField(rangeKey, range),
     Gateway: gateway,
   }));
 }
@@ -118,27 +118,30 @@ function attachedNetworkView(network: Network) {
   const { Name, Labels, Driver, Options, Internal, Attachable, Ingress, IPAM } = readNetworkSpec(
     network.spec,
   );
-  const ipam = { Driver: filled('Name', IPAM.Driver) };
-  const asked = IPAM.Config.map(({ Subnet, IPRange, Gateway }) => ({
-    ...filled('Subnet', Subnet),
-    ...filled('Range', IPRange),
-    ...filled('Gateway', Gateway),
+  const ipam = { Driver: omitEmptyField('Name', IPAM.Driver) };
+  const requestedRanges = IPAM.Config.map(({ Subnet, IPRange, Gateway }) => ({
+    ...omitEmptyField('Subnet', Subnet),
+    ...omitEmptyField('Range', IPRange),
+    ...omitEmptyField('Gateway', Gateway),
   }));
   return {
     ...metaOf(network),
     Spec: {
-      ...filled('Name', Name),
+      ...omitEmptyField('Name', Name),
       Labels,
-      DriverConfiguration: { ...filled('Name', Driver), ...filled('Options', Options) },
+      DriverConfiguration: {
+        ...omitEmptyField('Name', Driver),
+        ...omitEmptyField('Options', Options),
+      },
       ...(readOverlay(allocated(network)).ipv6 !== undefined && { IPv6Enabled: true }),
       ...(Internal && { Internal }),
       ...(Attachable && { Attachable }),
       ...(Ingress && { Ingress }),
-      IPAMOptions: { ...ipam, ...filled('Configs', asked) },
+      IPAMOptions: { ...ipam, ...omitEmptyField('Configs', requestedRanges) },
       Scope: 'swarm',
     },
     DriverState: {
-      ...filled('Name', Driver),
+      ...omitEmptyField('Name', Driver),
       Options:
         network.plugin === undefined
           ? driverOptions(Options, network.overlay)

@@ -1,12 +1,12 @@
 import { compareText } from '../../domain/common/ids.ts';
 import { stallCause } from '../../domain/managers/membership/stalls.ts';
 import type { Node, NodeDescription } from '../../domain/model/objects.ts';
-import { filled, metaOf } from './meta.ts';
+import { omitEmptyField, metaOf } from './meta.ts';
 import { fieldsOrNone, readDescription, readNodeSpec, textOf } from './readable.ts';
 
 function specView(stored: unknown) {
   const { Name, Labels, Role, Availability } = readNodeSpec(stored);
-  return { ...filled('Name', Name), Labels, Role, Availability };
+  return { ...omitEmptyField('Name', Name), Labels, Role, Availability };
 }
 
 function descriptionView(stored: unknown) {
@@ -14,17 +14,20 @@ function descriptionView(stored: unknown) {
     return { Platform: {}, Resources: {}, Engine: {}, TLSInfo: {} };
   const { hostname, platform, resources, engine, csi, tls } = readDescription(stored);
   return {
-    ...filled('Hostname', hostname),
-    Platform: { ...filled('Architecture', platform.architecture), ...filled('OS', platform.os) },
+    ...omitEmptyField('Hostname', hostname),
+    Platform: {
+      ...omitEmptyField('Architecture', platform.architecture),
+      ...omitEmptyField('OS', platform.os),
+    },
     Resources: {
-      ...filled('NanoCPUs', resources.nanoCpus),
-      ...filled('MemoryBytes', resources.memoryBytes),
-      ...filled('GenericResources', resources.generic),
+      ...omitEmptyField('NanoCPUs', resources.nanoCpus),
+      ...omitEmptyField('MemoryBytes', resources.memoryBytes),
+      ...omitEmptyField('GenericResources', resources.generic),
     },
     Engine: {
-      ...filled('EngineVersion', engine.version),
-      ...filled('Labels', engine.labels),
-      ...filled('Plugins', pluginsView(engine.plugins)),
+      ...omitEmptyField('EngineVersion', engine.version),
+      ...omitEmptyField('Labels', engine.labels),
+      ...omitEmptyField('Plugins', pluginsView(engine.plugins)),
     },
     TLSInfo:
       tls === undefined
@@ -34,7 +37,7 @@ function descriptionView(stored: unknown) {
             CertIssuerSubject: tls.issuerSubject,
             CertIssuerPublicKey: tls.issuerPublicKey,
           },
-    ...filled('CSIInfo', csi),
+    ...omitEmptyField('CSIInfo', csi),
   };
 }
 
@@ -59,8 +62,8 @@ export function nodeView(node: Node, leaderId: string) {
     Description: descriptionView(node.description),
     Status: {
       State: textOf(status['state']),
-      ...filled('Message', textOf(stall ?? manager?.['notice'] ?? status['message'])),
-      ...filled('Addr', textOf(status['addr'])),
+      ...omitEmptyField('Message', textOf(stall ?? manager?.['notice'] ?? status['message'])),
+      ...omitEmptyField('Addr', textOf(status['addr'])),
     },
     ...(manager && {
       ManagerStatus: {
@@ -78,7 +81,7 @@ export function explainedNode(shown: ReturnType<typeof nodeView>, reasons: reado
   const { Status } = shown;
   return {
     ...shown,
-    Status: { ...filled('Message', reasons.join('; ')), ...Status },
-    ...filled('Reasons', reasons),
+    Status: { ...omitEmptyField('Message', reasons.join('; ')), ...Status },
+    ...omitEmptyField('Reasons', reasons),
   };
 }

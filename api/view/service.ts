@@ -6,7 +6,7 @@ import type { ContainerSpec, ServiceSpec, TaskSpec } from '../../domain/model/sp
 import { taskTally } from '../../domain/model/task-tally.ts';
 import { insertDefaults } from '../../domain/spec/defaults.ts';
 import { predefinedNetworks } from '../../domain/spec/networks.ts';
-import { filled, goTime, metaOf } from './meta.ts';
+import { omitEmptyField, goTime, metaOf } from './meta.ts';
 import { attachmentsOf, type Networks, noNetworks } from './network.ts';
 import {
   fieldsOrNone,
@@ -68,8 +68,8 @@ function endpointView(
   if (ports.length === 0 && virtualIps.length === 0) return { Spec: {} };
   return {
     Spec: EndpointSpec ?? {},
-    ...filled('Ports', ports),
-    ...filled('VirtualIPs', virtualIps),
+    ...omitEmptyField('Ports', ports),
+    ...omitEmptyField('VirtualIPs', virtualIps),
   };
 }
 
@@ -123,7 +123,7 @@ export function explainedService(
     ...(isExplained && {
       UpdateStatus: { ...status, Message: `${status.Message}: ${reasons.join('; ')}` },
     }),
-    ...filled('Reasons', reasons),
+    ...omitEmptyField('Reasons', reasons),
   };
 }
 
@@ -135,11 +135,11 @@ export function localImagesView({ spec }: Service) {
     const { platform, id } = fieldsOrNone(image);
     return { Platform: textOf(platform), ID: textOf(id) };
   });
-  return filled('LocalImages', shown);
+  return omitEmptyField('LocalImages', shown);
 }
 
 /** Returns the `JobIteration` of a job or of its task. The first iteration has no index. */
-export const iterationView = (run: number) => filled('Index', unsignedOf(run - 1));
+export const iterationView = (run: number) => omitEmptyField('Index', unsignedOf(run - 1));
 
 /** Returns a service's task counts (`ServiceStatus`), for lists with `status=true`. */
 export const serviceStatus = (service: Service, tasks: Iterable<Task>) =>

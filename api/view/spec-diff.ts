@@ -15,7 +15,7 @@ const isMasked = (path: readonly (string | number)[], values: readonly unknown[]
   (!harmless.test(path.join('.')) &&
     values.some((one) => typeof one === 'string' || typeof one === 'object'));
 
-interface Showing {
+interface DiffOptions {
   readonly valueLengthMax: number;
   /** The names of networks, by ID. */
   readonly networkNames?: ReadonlyMap<string, string>;
@@ -25,7 +25,7 @@ interface Showing {
 export function changedFields(
   before: ServiceSpec,
   after: ServiceSpec,
-  { valueLengthMax, networkNames }: Showing,
+  { valueLengthMax, networkNames }: DiffOptions,
 ): readonly string[] {
   const shown = (value: unknown): string => {
     const text = JSON.stringify(value, withoutIds) ?? 'none';
@@ -71,7 +71,7 @@ function keyed<T extends object>(
  * Returns the spec with variables, secrets, configs and networks keyed by name. In a list, an insertion would make all later entries
  * differ, and IDs mean nothing to a reader.
  */
-function byName(spec: ServiceSpec, networkNames: Showing['networkNames']): object {
+function byName(spec: ServiceSpec, networkNames: DiffOptions['networkNames']): object {
   const { ContainerSpec: container, Networks } = spec.TaskTemplate;
   const ContainerSpec = {
     ...container,

@@ -2,7 +2,7 @@ import type { Task } from '../../domain/model/objects.ts';
 import { runsPlugin } from '../../domain/model/plugin.ts';
 import { reasonOf } from '../../domain/model/task-status.ts';
 import { taskStateRank } from '../../domain/common/task-state.ts';
-import { filled, goTime, metaOf } from './meta.ts';
+import { omitEmptyField, goTime, metaOf } from './meta.ts';
 import { attachmentsView, type Networks, noNetworks } from './network.ts';
 import {
   fieldsOrNone,
@@ -37,7 +37,7 @@ function statusView({ at, state, message, err, container, ports }: Fields, task:
     Err: textOf(err) || undefined,
     Reason: textOf(reasonOf(task)) || undefined,
     ContainerStatus: isPlugin(task) ? undefined : containerStatus(textOf(state), container),
-    PortStatus: filled('Ports', readPorts(ports)),
+    PortStatus: omitEmptyField('Ports', readPorts(ports)),
   };
 }
 

@@ -4,7 +4,7 @@ import { clusterVolumeType } from '../../domain/spec/volume.ts';
 import type { View } from '../../domain/store/view.ts';
 import { listIn } from '../../domain/store/kinds/kind.ts';
 import { readerOf } from '../../domain/model/decode.ts';
-import { filled, metaOf, sorted } from './meta.ts';
+import { omitEmptyField, metaOf, sorted } from './meta.ts';
 import { fieldsOrNone, textOf } from './readable.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 
@@ -20,7 +20,10 @@ export function volumeView(volume: ClusterVolume, view: View) {
     ClusterVolume: {
       ...meta,
       Spec: readSpec(volume.spec),
-      ...filled('PublishStatus', listIn<VolumePublication>(volume.publications).map(statusView)),
+      ...omitEmptyField(
+        'PublishStatus',
+        listIn<VolumePublication>(volume.publications).map(statusView),
+      ),
       ...(volume.info !== undefined && { Info: volume.info }),
     },
     // as Go prints a time that is not converted for JSON

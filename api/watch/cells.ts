@@ -29,7 +29,7 @@ const hasFailed = ({ status: { state } }: Task): boolean =>
   state === 'failed' || state === 'rejected';
 
 /** Returns the keys under which `slotsOf` may list a task. Which one applies depends on its service's mode. */
-export const placesOf = ({ slot, nodeId }: Task): readonly SlotKey[] =>
+export const slotKeysOf = ({ slot, nodeId }: Task): readonly SlotKey[] =>
   slot === 0 ? [slot, nodeId] : [slot];
 
 /**
@@ -56,7 +56,7 @@ export function cellsOf(
     const found = isNow && stateOf(shown, slot, view.node(shown.nodeId), isOnNext);
     const own: Cell[] = found ? [{ slot: shown.slot, nodeId: shown.nodeId, ...found }] : [];
     for (const task of slot.tasks) {
-      const node = task === shown ? undefined : lostWith(task, view);
+      const node = task === shown ? undefined : downNodeOfReplaced(task, view);
       const since = node && (downSince(node) ?? task.status.at);
       if (since !== undefined)
         own.push({ slot: task.slot, nodeId: task.nodeId, state: cellState.lost, since });
@@ -106,7 +106,10 @@ function stateOf(
 }
 
 /** Returns the task's node if it is down and the unfinished task is meant to stop, as it is once it has been replaced. */
-function lostWith({ status, desired, nodeId }: Task, view: Pick<View, 'node'>): Node | undefined {
+function downNodeOfReplaced(
+  { status, desired, nodeId }: Task,
+  view: Pick<View, 'node'>,
+): Node | undefined {
   if (desired !== 'shutdown' || isTerminal(status.state)) return undefined;
   const node = view.node(nodeId);
   return node?.status.state === 'down' ? node : undefined;

@@ -15,7 +15,7 @@ const everyMs = 250;
 /** Changes within this time are sent together, ms. */
 const settleMs = 20;
 /** How often the leader and everything that depends on time is checked, ms. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** How long a session continues without readers, ms: some reconnect. */
 const lingerMs = 30_000;
 
@@ -99,7 +99,7 @@ export class WatchFeed {
     if (this.#newcomers.size > 0) return;
     const scope = new AbortController();
     this.#wake = () => scope.abort();
-    await pause(this.#ports.clock, lookMs, scope.signal);
+    await pause(this.#ports.clock, pollMs, scope.signal);
   }
 
   #endAll(): void {

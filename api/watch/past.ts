@@ -1,9 +1,9 @@
 import type { RecordPlace } from '../../domain/common/record-place.ts';
-import type { PlacedEvent, ToldEvent } from '../clients/event-feed.ts';
+import type { PlacedEvent, ClientEvent } from '../clients/event-feed.ts';
 
 /** One page of past events, oldest first. */
 export interface PastPage {
-  readonly events: readonly ToldEvent[];
+  readonly events: readonly ClientEvent[];
   /** Where to continue. */
   readonly next: RecordPlace;
   readonly isMore: boolean;
@@ -11,14 +11,14 @@ export interface PastPage {
   readonly isWhole: boolean;
 }
 
-export interface PastQuestion {
+export interface PastEventsQuery {
   /** The time to start from, ms since 1970. It applies if `after` is absent. */
   readonly since: number;
   readonly after?: RecordPlace;
   readonly isWanted: (kind: string, action: string, event: PlacedEvent) => boolean;
 }
 
-type Reader = (question: PastQuestion) => Promise<PastPage>;
+type Reader = (query: PastEventsQuery) => Promise<PastPage>;
 
 let current: Reader | undefined;
 
@@ -32,5 +32,5 @@ export const past = {
     };
   },
   /** Reads one page of past events, or returns undefined if no manager is running. */
-  read: (question: PastQuestion): Promise<PastPage> | undefined => current?.(question),
+  read: (query: PastEventsQuery): Promise<PastPage> | undefined => current?.(query),
 };

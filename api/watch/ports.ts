@@ -1,6 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
-import type { NodeFigures } from '../metrics/ports.ts';
+import type { NodeMetrics } from '../metrics/ports.ts';
 import type { LocalSwarm } from '../ports.ts';
 import type { Turns } from '../turns.ts';
 
@@ -12,7 +12,7 @@ export interface FeedPorts {
   /** Returns a unique name for a stream. */
   readonly newStream: () => string;
   /** Returns the metrics of this manager's machine. Never rejects. */
-  readonly figures: () => Promise<NodeFigures>;
+  readonly nodeMetrics: () => Promise<NodeMetrics>;
   readonly log: Report;
   /** Aborts when the API closes. */
   readonly closing: AbortSignal;

@@ -15,7 +15,7 @@ import type { Change } from '../../domain/store/changes.ts';
 import { Store } from '../../domain/store/store.ts';
 import type { View } from '../../domain/store/view.ts';
 import { isTerminal, isWanted } from '../../domain/common/task-state.ts';
-import type { Outcome, PlannedTask } from './answers.ts';
+import type { Outcome, PlannedTask } from './responses.ts';
 import { shownTaskName } from './row-of.ts';
 
 /** Limit for the tasks of one list. */

@@ -36,9 +36,9 @@ export interface Whole {
   readonly services: readonly (PageService | null)[];
   readonly networks: readonly PageNetwork[];
   readonly cells: CellColumns;
-  readonly troubles: readonly TroubleRow[];
+  readonly troubles: readonly ProblemRow[];
   /** The problems that are often intended. */
-  readonly notices: readonly TroubleRow[];
+  readonly notices: readonly ProblemRow[];
   readonly load: readonly LoadRow[];
 }
 
@@ -63,8 +63,8 @@ export interface Changes {
   readonly networks?: readonly PageNetwork[];
   readonly cells?: readonly (CellRow | readonly [cell: number])[];
   /** The complete lists, if a problem or notice has changed. */
-  readonly troubles?: readonly TroubleRow[];
-  readonly notices?: readonly TroubleRow[];
+  readonly troubles?: readonly ProblemRow[];
+  readonly notices?: readonly ProblemRow[];
   readonly load?: readonly LoadRow[];
 }
 
@@ -176,7 +176,7 @@ export type CellRow = readonly [
 export const loopKeyPrefix = 'loop/';
 
 /** A problem. Lists begin with the most urgent one. */
-export interface TroubleRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'> {
+export interface ProblemRow extends Pick<Problem, 'stack' | 'volume' | 'remedy'> {
   /** Identifies the problem until it changes, for "Mute". */
   readonly key: string;
   /** `service-short`, `node-down` … (`domain/monitoring/problems/problem.ts`) */

@@ -9,7 +9,7 @@ import type { FeedPorts } from './ports.ts';
 import { type Place, RecentLines } from './recent-lines.ts';
 import { nodeName } from './row-of.ts';
 import type { Changes, SwarmRow, Whole } from './rows.ts';
-import { TroubleWatch } from './troubles.ts';
+import { ProblemWatch } from './problems.ts';
 import { encryptsTraffic } from '../../domain/orchestration/network/encryption.ts';
 
 /** Heartbeat: a line without changes shows that the manager is alive. */
@@ -28,7 +28,7 @@ export class WatchSession {
   readonly #recent: RecentLines;
   /** Time of the last line, ms. */
   #lastAt: number | undefined;
-  readonly #troubles: TroubleWatch;
+  readonly #problems: ProblemWatch;
   readonly #loads: LoadWatch;
   #leaderLostAt: number | undefined;
 
@@ -39,7 +39,7 @@ export class WatchSession {
     this.#clusterId = view.cluster()?.id ?? '';
     this.#picture = new Picture(view);
     const now = (): number => ports.clock.now();
-    this.#troubles = new TroubleWatch(now);
+    this.#problems = new ProblemWatch(now);
     this.#loads = new LoadWatch(ports.swarm, now);
     this.#recent = new RecentLines({ stream: this.#stream, index: view.index });
   }
@@ -60,10 +60,10 @@ export class WatchSession {
     if (swarm.leaderId() !== '') this.#view = await swarm.read().catch(() => this.#view);
     if (this.#view.cluster()?.id !== this.#clusterId) throw new Error('this is another swarm');
     const { index } = this.#view;
-    if (this.hasNews) this.#troubles.note();
-    const drawing = await this.#picture.update(this.#view, this.#rest());
+    if (this.hasNews) this.#problems.note();
+    const drawing = await this.#picture.update(this.#view, this.#yielder());
     const leadership = this.#leadership();
-    const problems = this.#troubles.isDue(hasNewReader) && (await this.#wrong());
+    const problems = this.#problems.isDue(hasNewReader) && (await this.#checkProblems());
     const news = { ...drawing, ...leadership, ...problems, ...this.#load() };
     const isFirst = this.#lastAt === undefined;
     const isSilent = Object.keys(news).length === 0;
@@ -91,7 +91,7 @@ export class WatchSession {
       at,
       swarm: this.#swarm as SwarmRow,
       ...this.#picture.whole,
-      ...this.#troubles.rows,
+      ...this.#problems.rows,
       load: this.#loads.rows(this.#picture.numbers.node),
     });
   }
@@ -105,15 +105,15 @@ export class WatchSession {
     return load === undefined ? {} : { load };
   }
 
-  async #wrong(): Promise<Pick<Changes, 'troubles' | 'notices'>> {
-    const { wallNow, figures } = this.#ports;
+  async #checkProblems(): Promise<Pick<Changes, 'troubles' | 'notices'>> {
+    const { wallNow, nodeMetrics } = this.#ports;
     const leaderLostAt = this.#leaderLostAt;
     const known = {
-      ...(await figures()),
+      ...(await nodeMetrics()),
       view: this.#view,
       ...(leaderLostAt && { leaderLostAt }),
     };
-    return this.#troubles.look(known, wallNow(), this.#picture.numbers) ?? {};
+    return this.#problems.check(known, wallNow(), this.#picture.numbers) ?? {};
   }
 
   #leadership(): Pick<Changes, 'swarm'> {
@@ -133,12 +133,12 @@ export class WatchSession {
       leader === undefined ? (this.#leaderLostAt ?? this.#ports.wallNow()) : undefined;
     if (sameData(row, this.#swarm)) return {};
     this.#swarm = row;
-    this.#troubles.note();
+    this.#problems.note();
     return { swarm: row };
   }
 
   /** Returns a function that yields to other work whenever an update has run for `turnMs`. */
-  #rest(): () => Promise<void> | undefined {
+  #yielder(): () => Promise<void> | undefined {
     const { clock, turns } = this.#ports;
     let end = clock.now() + turnMs;
     return () => {

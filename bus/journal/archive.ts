@@ -3,7 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
-  isBehind,
+  isAfter,
   isKnownFrom,
   type PlacedChange,
   type RecordPlace,
@@ -54,7 +54,7 @@ const filesPerAge = 20;
 /** The minimum disk space that a file occupies. */
 const blockBytes = 4_096;
 /** After each file a reader pauses for this multiple of the time that it took: all readers use at most a fifth of a core. */
-const restAfterReading = 4;
+const readPauseFactor = 4;
 /** Archives outlive the generations of the log, so their files all carry this one. */
 const generation = 0;
 
@@ -110,14 +110,14 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   read(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
     const page = this.#reading.then(() => this.#read(from, max));
-    this.#reading = page.then(rest);
+    this.#reading = page.then(pauseAfterRead);
     return page.then(({ found }) => found);
   }
 
   async close(): Promise<void> {
     this.#save();
     await this.#writing;
-    await this.#end().catch(this.#options.onFault);
+    await this.#closeFile().catch(this.#options.onFault);
   }
 
   #save(): void {
@@ -133,7 +133,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
       .catch((error: unknown) => {
         this.#options.onFault(error);
         // Close the file: what was written before the error stays valid.
-        return this.#end().catch(() => undefined);
+        return this.#closeFile().catch(() => undefined);
       })
       .finally(() => (this.#entriesWaiting -= 1));
   }
@@ -141,18 +141,18 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   async #write(entry: Entry<T>): Promise<void> {
     const { ageMsMax = Number.POSITIVE_INFINITY } = this.#options;
     // after a dropped entry the next one begins another file, so readers notice the gap
-    const isBehindGap = this.#open?.upTo !== entry.after;
-    if (isBehindGap || ageOf(this.#open?.file) > ageMsMax / filesPerAge) await this.#end();
-    this.#open ??= await this.#begin(entry);
+    const isAfterGap = this.#open?.upTo !== entry.after;
+    if (isAfterGap || ageOf(this.#open?.file) > ageMsMax / filesPerAge) await this.#closeFile();
+    this.#open ??= await this.#openFile(entry);
     const { writer, file } = this.#open;
     await writer.write(encodeBody(entry, 'msgpack', entryBytesMax));
     this.#open.upTo = entry.upTo;
     file.bytes = writer.bytes;
-    if (writer.bytes > fileBytesMax) await this.#end();
+    if (writer.bytes > fileBytesMax) await this.#closeFile();
     await this.#dropOldest();
   }
 
-  async #begin({ after, items }: Entry<T>) {
+  async #openFile({ after, items }: Entry<T>) {
     const since = items[0]?.at ?? Date.now();
     const name = `${String(after).padStart(16, '0')}-${since}`;
     const { key, dir } = this.#options;
@@ -164,7 +164,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     return { writer, file, upTo: after };
   }
 
-  async #end(): Promise<void> {
+  async #closeFile(): Promise<void> {
     const open = this.#open;
     this.#open = undefined;
     await open?.writer.close();
@@ -184,11 +184,11 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   async #read(from: RecordPlace, max: number): Promise<Reading<T>> {
     const began = performance.now();
-    const found = await this.#pageBehind(from, max);
+    const found = await this.#pageAfter(from, max);
     return { found, ms: performance.now() - began };
   }
 
-  async #pageBehind(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
+  async #pageAfter(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
     const at = this.#files.findLastIndex((file) => isKnownFrom(file.after, from));
     const file = this.#files[at];
     const next = this.#files[at + 1];
@@ -205,14 +205,14 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     max: number,
   ): Promise<ArchivePage<T> | undefined> {
     const entries = await this.#entriesOf(file);
-    const items = entries.flatMap((entry) => entry.items).filter((item) => isBehind(item, from));
+    const items = entries.flatMap((entry) => entry.items).filter((item) => isAfter(item, from));
     const last = items[max - 1];
     if (last !== undefined && items.length > max)
       return { items: items.slice(0, max), next: recordPlaceOf(last), isWhole: true };
     const upTo = entries.at(-1)?.upTo ?? file.after;
-    const isNews =
+    const hasProgress =
       items.length > 0 || upTo > from.after || (upTo === from.after && from.part !== undefined);
-    return isNews ? { items, next: { after: upTo }, isWhole: true } : undefined;
+    return hasProgress ? { items, next: { after: upTo }, isWhole: true } : undefined;
   }
 
   /** Returns a file's entries. The last file read is cached, because readers go page by page, and after a restart all read the newest. */
@@ -245,7 +245,7 @@ interface Reading<T> {
   readonly found: ArchivePage<T> | undefined;
   readonly ms: number;
 }
-const rest = ({ ms }: Reading<unknown>): Promise<void> => sleep(restAfterReading * ms);
+const pauseAfterRead = ({ ms }: Reading<unknown>): Promise<void> => sleep(readPauseFactor * ms);
 
 function filesIn(dir: string): readonly ArchiveFile[] {
   if (!existsSync(dir)) return [];

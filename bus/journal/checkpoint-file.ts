@@ -52,13 +52,13 @@ export async function readCheckpoint(
   if (missing) return undefined;
   const frames = readFrames({ ...options, kind: 'checkpoint' });
   const head = (await frames.next()).value;
-  if (head === undefined || head.length < 16) throw notWhole(options.file);
+  if (head === undefined || head.length < 16) throw incompleteError(options.file);
   const pieces: Buffer[] = [];
   for await (const piece of frames) pieces.push(piece);
   const data = Buffer.concat(pieces);
-  if (BigInt(data.length) !== head.readBigUInt64BE(8)) throw notWhole(options.file);
+  if (BigInt(data.length) !== head.readBigUInt64BE(8)) throw incompleteError(options.file);
   return { seq: Number(head.readBigUInt64BE(0)), hash: head.subarray(16).toString(), data };
 }
 
-const notWhole = (file: string): JournalError =>
+const incompleteError = (file: string): JournalError =>
   new JournalError(`${file} is damaged: incomplete checkpoint`);

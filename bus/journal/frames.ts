@@ -141,7 +141,7 @@ export async function* readFrames(options: FileOptions): AsyncGenerator<Buffer, 
     for (let number = 0; ; number++) {
       const payload = await readFrame(handle, keys, at, number);
       if (payload === undefined) {
-        await requireNothingBehind(handle, keys, at, number, options.file);
+        await requireNoLaterFrame(handle, keys, at, number, options.file);
         return;
       }
       at += frameHeaderBytes + payload.length + tagBytes;
@@ -209,7 +209,7 @@ function isFrameHeader(header: Buffer, keys: FileKeys): boolean {
 }
 
 /** Throws `JournalError` if a later frame's header follows the bad frame, which means damage and not an interrupted write. */
-async function requireNothingBehind(
+async function requireNoLaterFrame(
   handle: FileHandle,
   keys: FileKeys,
   bad: number,

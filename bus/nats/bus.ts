@@ -7,7 +7,7 @@ import {
   encodingHeader,
   encodingOf,
 } from '../codec.ts';
-import { encodeAnswer, encodeMessage } from '../message.ts';
+import { encodeResponse, encodeMessage } from '../message.ts';
 import {
   type Bus,
   BusError,
@@ -112,7 +112,7 @@ export class BusConnection implements Bus {
   #admit(message: Msg, handler: (message: BusMessage) => void, options: SubscribeOptions): void {
     const admitted = options.admits?.(message.subject, sizeOf(message)) ?? true;
     if (admitted === true) this.#deliver(message, handler, options);
-    else if (admitted !== false && subjects.mayAnswer(message.subject, message.reply ?? ''))
+    else if (admitted !== false && subjects.isAllowedReply(message.subject, message.reply ?? ''))
       message.respond(encodeBody({ ok: false, error: admitted }, 'json'));
   }
 
@@ -120,10 +120,10 @@ export class BusConnection implements Bus {
   #deliver(
     message: Msg,
     handler: (message: BusMessage) => void,
-    { bytesMax, answersTo }: SubscribeOptions,
+    { bytesMax, mayRespondTo }: SubscribeOptions,
   ): void {
     try {
-      requireAnswerable(message, answersTo);
+      requireAllowedReplySubject(message, mayRespondTo);
       handler(this.#read(message, bytesMax));
     } catch (error) {
       this.#onError(error as Error, message.subject);
@@ -141,7 +141,7 @@ export class BusConnection implements Bus {
     const onError = (error: Error): void => this.#onError(error, message.subject);
     const reply = (body: unknown): void => {
       try {
-        message.respond(encodeAnswer(message.subject, body, encoding, onError), headersOut);
+        message.respond(encodeResponse(message.subject, body, encoding, onError), headersOut);
       } catch (error) {
         onError(error as Error);
       }
@@ -158,10 +158,13 @@ const sizeOf = (message: Msg): number => (message as Msg & { size(): number }).s
 const isRequest = ({ reply }: Msg): boolean => reply !== undefined && reply !== '';
 
 /** Throws for a request with a reply subject that its sender may not subscribe to. */
-function requireAnswerable(message: Msg, answersTo: SubscribeOptions['answersTo']): void {
+function requireAllowedReplySubject(
+  message: Msg,
+  mayRespondTo: SubscribeOptions['mayRespondTo'],
+): void {
   const { subject, reply = '' } = message;
-  const isInbox = subjects.mayAnswer(subject, reply);
-  if (isRequest(message) && !(isInbox && answersTo?.(subjects.inboxOwner(reply)) !== false))
+  const isInbox = subjects.isAllowedReply(subject, reply);
+  if (isRequest(message) && !(isInbox && mayRespondTo?.(subjects.inboxOwner(reply)) !== false))
     throw new BusError('refused', `reply subject not allowed: ${reply.slice(0, 100)}`);
 }
 

@@ -40,9 +40,9 @@ export interface DialOptions {
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as server. */
 const serverName = 'swarm-manager';
 /** The connect timeout for a server on this machine, where only load can cause a delay. */
-const ownTimeoutMs = 10_000;
+const localTimeoutMs = 10_000;
 /** How often an error is reported while no server responds. */
-const complainEveryMs = 10_000;
+const reportEveryMs = 10_000;
 /** A silent loss of the server is noticed after at most three of these. */
 const pingIntervalMs = 5_000;
 
@@ -95,8 +95,8 @@ export class Dialer {
         this.#pace.reset();
         this.#timeouts = 0;
         const socket = socketOf(connection);
-        keepErrorsHeard(socket);
-        joinWrites(socket);
+        keepErrorListener(socket);
+        coalesceWrites(socket);
         failFlushesAtEnd(connection);
         return connection;
       } catch (error) {
@@ -126,7 +126,7 @@ export class Dialer {
     while (this.isRemote) {
       const found = new AbortController();
       const over = firstToEnd([signal, found.signal]);
-      const greeter = await firstGreeting(inTurn, pause(systemClock, complainEveryMs, over));
+      const greeter = await firstGreeting(inTurn, pause(systemClock, reportEveryMs, over));
       found.abort();
       signal.throwIfAborted();
       if (greeter !== undefined) {
@@ -155,8 +155,8 @@ export class Dialer {
 
   #timeoutMs(): number {
     const { connect: limits } = searchMs;
-    if (!this.isRemote) return ownTimeoutMs;
-    return limits[Math.min(this.#timeouts, limits.length - 1)] ?? ownTimeoutMs;
+    if (!this.isRemote) return localTimeoutMs;
+    return limits[Math.min(this.#timeouts, limits.length - 1)] ?? localTimeoutMs;
   }
 
   #dial(
@@ -216,7 +216,7 @@ export function socketOf(connection: NatsConnection): Socket {
 }
 
 /** Keeps an 'error' listener on the socket. The library removes all before it closes one, and an unhandled error would be fatal. */
-function keepErrorsHeard(socket: Socket): void {
+function keepErrorListener(socket: Socket): void {
   const removeAllListeners = socket.removeAllListeners.bind(socket);
   socket.removeAllListeners = (event?: string | symbol) => {
     removeAllListeners(event);
@@ -246,7 +246,7 @@ function failFlushesAtEnd(connection: NatsConnection): void {
  * Coalesces all socket writes of one turn of the event loop into one. The client library writes after each microtask
  * that has published something, and each write is a TLS record, a system call, and a read at the server.
  */
-export function joinWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write'>): void {
+export function coalesceWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write'>): void {
   const write = socket.write.bind(socket);
   let isCorked = false;
   const uncork = (): void => {

@@ -4,7 +4,7 @@ import { LogError, rootCause, toBusError } from './errors.ts';
 import type { NatsLink } from './link.ts';
 
 /** JSClusterNoPeersErr, JSClusterNotAvailErr, JSClusterNotLeaderErr, JSStreamOfflineErr: no leader is elected yet. */
-const passing: ReadonlySet<number> = new Set([10_005, 10_008, 10_009, 10_118]);
+const transientCodes: ReadonlySet<number> = new Set([10_005, 10_008, 10_009, 10_118]);
 
 /** Calls the JetStream API. Rejects with `LogError` if it refuses, and with `BusError` without a connection, response or leader. */
 export async function callJetStream<T>(
@@ -18,6 +18,8 @@ export async function callJetStream<T>(
     const cause = rootCause(error);
     if (!(cause instanceof JetStreamApiError)) throw toBusError(cause);
     const message = `JetStream refused: ${cause.message} (${cause.code})`;
-    throw passing.has(cause.code) ? new BusError('no-responder', message) : new LogError(message);
+    throw transientCodes.has(cause.code)
+      ? new BusError('no-responder', message)
+      : new LogError(message);
   }
 }

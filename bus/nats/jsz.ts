@@ -45,21 +45,21 @@ export const metaGroup = '_meta_';
  * arrived within `timeoutMs`. Rejects with `BusError`.
  * @param system link of the system account
  */
-export async function askServers(
+export async function queryServers(
   system: NatsLink,
   serversMax: number,
-  patienceMs: number,
+  timeoutMs: number,
   isEnough?: (reports: readonly ServerReport[]) => boolean,
 ): Promise<readonly ServerReport[]> {
-  const reportsIn = (all: readonly Msg[]) => all.map((answer) => reportOf(answer.json()));
-  const answers = await system.requestMany(
+  const reportsIn = (all: readonly Msg[]) => all.map((response) => reportOf(response.json()));
+  const responses = await system.requestMany(
     '$SYS.REQ.SERVER.PING.JSZ',
     Buffer.from(JSON.stringify({ account: accounts.log, streams: true, raft: true })),
     serversMax,
-    patienceMs,
+    timeoutMs,
     isEnough && ((all) => isEnough(reportsIn(all))),
   );
-  return reportsIn(answers);
+  return reportsIn(responses);
 }
 
 interface Jsz {

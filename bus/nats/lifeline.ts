@@ -5,7 +5,7 @@ import { searchMs } from '../../domain/orchestration/sessions/leader-search.ts';
 import { systemClock, untilTick } from '../../lib/clock.ts';
 
 /** How often the server gets a ping, and how long it may stay silent, ms. */
-const askEveryMs = 500;
+const pingEveryMs = 500;
 const silentMs = 600;
 /** Pause between two attempts to reach a server again, at first and after `quickTries`, and the time limit of one, ms. */
 const tryEveryMs = 150;
@@ -20,20 +20,20 @@ const graceMs = 50;
  * may stay mute for 1.5 s more, while a new one works at once. So when the server is silent, new connections are tried beside
  * the old one. `onMute` gets the server that sent its greeting on one of them while the old one was still silent.
  */
-export async function watchOver(
+export async function watchForSilence(
   connection: NatsConnection,
   servers: () => readonly string[],
   onMute: (server: string) => void,
 ): Promise<void> {
   while (!connection.isClosed()) {
-    await pause(untilTick(systemClock, askEveryMs));
-    const answer = connection.flush().then(
+    await pause(untilTick(systemClock, pingEveryMs));
+    const response = connection.flush().then(
       () => true,
       () => true, // closed
     );
-    if (await within(silentMs, answer)) continue;
-    const greeter = await firstGreeting(servers, answer);
-    if (greeter === undefined || (await within(graceMs, answer))) continue;
+    if (await within(silentMs, response)) continue;
+    const greeter = await firstGreeting(servers, response);
+    if (greeter === undefined || (await within(graceMs, response))) continue;
     onMute(greeter);
     return;
   }
@@ -53,14 +53,18 @@ export async function firstGreeting(
   const close = (): void => end.abort();
   settled.then(close, close);
   for (let tries = 0; !end.signal.aborted; tries++) {
-    for (const server of servers()) greet(server, end.signal, greeted);
+    for (const server of servers()) awaitGreeting(server, end.signal, greeted);
     await Promise.race([settled, pause(tries < quickTries ? tryEveryMs : trySlowlyEveryMs)]);
   }
   return settled;
 }
 
 /** Opens a TCP connection and calls `onGreeting` on its first data. Only a working server sends any; the kernel just accepts. */
-function greet(server: string, signal: AbortSignal, onGreeting: (server: string) => void): void {
+function awaitGreeting(
+  server: string,
+  signal: AbortSignal,
+  onGreeting: (server: string) => void,
+): void {
   const { hostname, port } = new URL(`nats://${server}`);
   const socket = connect({ host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port) });
   const close = (): void => {
@@ -78,10 +82,10 @@ function greet(server: string, signal: AbortSignal, onGreeting: (server: string)
 }
 
 /** Returns the response, or false after `ms`. It clears its timer, which would wake an idle daemon needlessly, even with `unref`. */
-function within(ms: number, answer: Promise<boolean>): Promise<boolean> {
+function within(ms: number, response: Promise<boolean>): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(resolve, ms, false);
-    answer.finally(() => clearTimeout(timer)).then(resolve, reject);
+    response.finally(() => clearTimeout(timer)).then(resolve, reject);
   });
 }
 

@@ -2,7 +2,7 @@ import type { Msg, MsgHdrs, NatsConnection, Subscription } from 'nats';
 import { BusError, type Unsubscribe } from '../ports.ts';
 import { Dialer, type DialOptions } from './dialer.ts';
 import { toBusError } from './errors.ts';
-import { watchOver } from './lifeline.ts';
+import { watchForSilence } from './lifeline.ts';
 
 export type { DialOptions as LinkOptions } from './dialer.ts';
 
@@ -31,7 +31,7 @@ export class NatsLink {
   constructor(connection: NatsConnection, dialer: Dialer, onError: (error: Error) => void) {
     this.#dialer = dialer;
     this.#onError = onError;
-    this.closed = this.#live(connection);
+    this.closed = this.#keepConnected(connection);
   }
 
   isConnected(): boolean {
@@ -54,7 +54,7 @@ export class NatsLink {
   subscribe(subject: string, handler: LinkHandler, queue?: string): Unsubscribe {
     const interest: Interest = { subject, queue, handler, current: undefined };
     this.#interests.add(interest);
-    if (this.#connection !== undefined) begin(interest, this.#connection);
+    if (this.#connection !== undefined) subscribeOn(interest, this.#connection);
     return () => {
       this.#interests.delete(interest);
       interest.current?.unsubscribe();
@@ -82,22 +82,22 @@ export class NatsLink {
   async requestMany(
     subject: string,
     data: Uint8Array,
-    answersMax: number,
+    responsesMax: number,
     timeoutMs: number,
-    isEnough: (answers: readonly Msg[]) => boolean = () => false,
+    isEnough: (responses: readonly Msg[]) => boolean = () => false,
   ): Promise<readonly Msg[]> {
-    const answers: Msg[] = [];
+    const responses: Msg[] = [];
     try {
-      const options = { strategy: 'count', maxMessages: answersMax, maxWait: timeoutMs } as const;
-      for await (const answer of await this.connection().requestMany(subject, data, options)) {
-        answers.push(answer);
-        if (isEnough(answers)) break;
+      const options = { strategy: 'count', maxMessages: responsesMax, maxWait: timeoutMs } as const;
+      for await (const response of await this.connection().requestMany(subject, data, options)) {
+        responses.push(response);
+        if (isEnough(responses)) break;
       }
     } catch (error) {
       const cause = toBusError(error);
       if (cause.code !== 'no-responder') throw cause;
     }
-    return answers;
+    return responses;
   }
 
   /** Sets the servers, as `host:port`, that later reconnects use. */
@@ -118,13 +118,13 @@ export class NatsLink {
   }
 
   /** Reconnects until the link is closed. */
-  async #live(first: NatsConnection): Promise<void> {
+  async #keepConnected(first: NatsConnection): Promise<void> {
     const { signal } = this.#end;
     this.#begin(first);
     for (let connection = first; ;) {
       const error = await connection.closed();
       this.#connection = undefined;
-      this.#tell(false);
+      this.#notify(false);
       if (error instanceof Error && !signal.aborted) this.#onError(error);
       const pauseFirst = !this.#wasMute;
       this.#wasMute = false;
@@ -135,19 +135,19 @@ export class NatsLink {
         return;
       }
       this.#begin(connection);
-      this.#tell(true);
+      this.#notify(true);
     }
   }
 
   #begin(connection: NatsConnection): void {
     this.#connection = connection;
-    this.#follow(connection).catch(this.#onError);
+    this.#reportStatusErrors(connection).catch(this.#onError);
     if (this.#dialer.isRemote) this.#watch(connection).catch(this.#onError);
-    for (const interest of this.#interests) begin(interest, connection);
+    for (const interest of this.#interests) subscribeOn(interest, connection);
   }
 
   async #watch(connection: NatsConnection): Promise<void> {
-    await watchOver(
+    await watchForSilence(
       connection,
       () => this.#dialer.servers,
       (server) => {
@@ -158,17 +158,17 @@ export class NatsLink {
     );
   }
 
-  async #follow(connection: NatsConnection): Promise<void> {
+  async #reportStatusErrors(connection: NatsConnection): Promise<void> {
     for await (const status of connection.status())
       if (status.type === 'error') this.#onError(status.error);
   }
 
-  #tell(connected: boolean): void {
+  #notify(connected: boolean): void {
     for (const listener of this.#listeners) listener(connected);
   }
 }
 
-function begin(interest: Interest, connection: NatsConnection): void {
+function subscribeOn(interest: Interest, connection: NatsConnection): void {
   // If this connection is already lost, the next one takes over the subscription.
   if (connection.isClosed()) return;
   const { subject, queue, handler } = interest;

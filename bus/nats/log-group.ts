@@ -21,8 +21,8 @@ export interface LogGroupOptions {
 }
 
 /** How many records a replica may lag and still count as current. A busy log grows that much in some hundredths of a second. */
-const behindMax = 64;
-const answersTimeoutMs = 1_000;
+const lagMax = 64;
+const connectTimeoutMs = 1_000;
 /** A replica that has not responded to the log's leader for this long has missed ten heartbeats. */
 const silentNs = 10e9;
 
@@ -55,7 +55,7 @@ export class NatsLogGroup implements LogGroup {
     await removeServer(this.#options.system, peer);
   }
 
-  async handLead(to?: string): Promise<void> {
+  async transferLeadership(to?: string): Promise<void> {
     const { link } = this.#options;
     const { streamLeader, streamReplicas } = await this.#health();
     if (to !== undefined && nodeOf(streamLeader ?? '') === to) return;
@@ -68,15 +68,15 @@ export class NatsLogGroup implements LogGroup {
       throw new BusError('refused', `node ${to} has no up-to-date state log replica`);
   }
 
-  answers(route: string): Promise<boolean> {
+  isListening(route: string): Promise<boolean> {
     const listens = new Promise<boolean>((resolve) => {
       const { hostname, port } = new URL(`nats://${route}`);
       const socket = connect({ host: hostname.replaceAll(/[[\]]/g, ''), port: Number(port) });
-      const end = (answers: boolean): void => {
+      const end = (isListening: boolean): void => {
         socket.destroy();
-        resolve(answers);
+        resolve(isListening);
       };
-      socket.setTimeout(answersTimeoutMs, () => end(false));
+      socket.setTimeout(connectTimeoutMs, () => end(false));
       socket.once('connect', () => end(true));
       socket.once('error', () => end(false));
     });
@@ -94,9 +94,9 @@ export class NatsLogGroup implements LogGroup {
 function surveyOf(health: ClusterHealth): LogSurvey {
   if (health.metaLeader === undefined)
     throw new BusError('no-responder', 'the JetStream cluster has no leader');
-  const unsettled = unsettledReason(health, health.metaSize, behindMax);
-  const up = withoutAway(health);
-  const unsettledUp = unsettledReason(up, up.metaSize, behindMax);
+  const unsettled = unsettledReason(health, health.metaSize, lagMax);
+  const up = withoutUnresponsive(health);
+  const unsettledUp = unsettledReason(up, up.metaSize, lagMax);
   const server = (name: string, peer: string, online: boolean): LogServer => ({
     peer,
     nodeId: nodeOf(name),
@@ -110,7 +110,7 @@ function surveyOf(health: ClusterHealth): LogSurvey {
     servers: [
       server(health.metaLeader, peerIdOf(health.metaLeader), true),
       ...health.metaPeers.map(({ name, peer }) =>
-        server(name, peer, health.answered.includes(name)),
+        server(name, peer, health.responded.includes(name)),
       ),
     ],
     leader: nodeOf(health.streamLeader ?? ''),
@@ -125,9 +125,9 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
   if (name === health.streamLeader) return 'current';
   const replica = health.streamReplicas.find((member) => member.peer === peer);
   if (replica === undefined) return 'none';
-  const has = replica.current && !replica.offline && replica.lag <= behindMax;
-  const hasAll = own !== undefined && leading !== undefined && leading.last - own.last <= behindMax;
-  return has && hasAll ? 'current' : 'behind';
+  const isCaughtUp = replica.current && !replica.offline && replica.lag <= lagMax;
+  const hasAll = own !== undefined && leading !== undefined && leading.last - own.last <= lagMax;
+  return isCaughtUp && hasAll ? 'current' : 'behind';
 }
 
 function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
@@ -135,7 +135,7 @@ function lastRecordOn(health: ClusterHealth, name: string, peer: string): number
   if (own !== undefined) return own.last;
   const { lag = 0, active = 0 } = health.streamReplicas.find((one) => one.peer === peer) ?? {};
   // A server on a hung disk sends no report, but the log's leader knows that it acknowledges nothing.
-  return lag > 0 && (health.answered.includes(name) || active > silentNs) ? 0 : undefined;
+  return lag > 0 && (health.responded.includes(name) || active > silentNs) ? 0 : undefined;
 }
 
 function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {
@@ -153,8 +153,8 @@ function hasAllRecords(health: ClusterHealth, name: string, peer: string): boole
 }
 
 /** Returns the health without the servers that did not respond. The replica count is reduced by their replicas. */
-function withoutAway(health: ClusterHealth): ClusterHealth {
-  const isUp = ({ name }: { readonly name: string }): boolean => health.answered.includes(name);
+function withoutUnresponsive(health: ClusterHealth): ClusterHealth {
+  const isUp = ({ name }: { readonly name: string }): boolean => health.responded.includes(name);
   const streamReplicas = health.streamReplicas.filter(isUp);
   const metaPeers = health.metaPeers.filter(isUp);
   return {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ClusterInfo, StreamInfo } from '@nats-io/jetstream';
 import { BusError } from '../ports.ts';
 import { callJetStream } from './jetstream.ts';
-import { askServers, metaLeaderIn, type RaftPeer, type ServerReport } from './jsz.ts';
+import { queryServers, metaLeaderIn, type RaftPeer, type ServerReport } from './jsz.ts';
 import type { NatsLink } from './link.ts';
 import { logNames } from './log.ts';
 
@@ -39,15 +39,15 @@ export interface ClusterHealth {
   /** The copies of all servers that have one. */
   readonly copies: readonly Copy[];
   /** Names of the servers that have responded: the others may still show a disconnected server as online. */
-  readonly answered: readonly string[];
+  readonly responded: readonly string[];
 }
 
 /** The stream's raft group, with the fields that the package's type lacks. */
 type StreamGroup = ClusterInfo & { readonly replicas?: RaftPeer[]; readonly desired?: object };
 
-const patienceMs = 1_000;
+const timeoutMs = 1_000;
 /** The response to a removal comes when the group has agreed on it. */
-const changePatienceMs = 5_000;
+const changeTimeoutMs = 5_000;
 
 /**
  * Returns the health of the managers' servers and of the log's replicas. Takes a second while a member does not respond.
@@ -62,7 +62,7 @@ export async function clusterHealth(
 ): Promise<ClusterHealth> {
   const [info, reports] = await Promise.all([
     streamInfo(log),
-    askServers(system, servers, patienceMs, hasAllMembers),
+    queryServers(system, servers, timeoutMs, hasAllMembers),
   ]);
   const group = info?.cluster as StreamGroup | undefined;
   const meta = metaLeaderIn(reports)?.meta;
@@ -76,7 +76,7 @@ export async function clusterHealth(
     streamReplicas: (group?.replicas ?? []).map(peerOf),
     isMigrating: group?.desired !== undefined,
     copies: reports.flatMap(copyOf),
-    answered: reports.map(({ server }) => server),
+    responded: reports.map(({ server }) => server),
   };
 }
 
@@ -86,14 +86,14 @@ export async function clusterHealth(
  */
 function hasAllMembers(reports: readonly ServerReport[]): boolean {
   const meta = metaLeaderIn(reports)?.meta;
-  const answered = new Set(reports.map(({ server }) => server));
-  return meta?.replicas?.every(({ name }) => answered.has(name)) === true;
+  const responded = new Set(reports.map(({ server }) => server));
+  return meta?.replicas?.every(({ name }) => responded.has(name)) === true;
 }
 
 /** Returns the stream's info from its leader, or undefined if no leader responds. Rejects if the link is down. */
 async function streamInfo(log: NatsLink): Promise<StreamInfo | undefined> {
   try {
-    return await callJetStream(log, patienceMs, ({ streams }) => streams.info(logNames.stream));
+    return await callJetStream(log, timeoutMs, ({ streams }) => streams.info(logNames.stream));
   } catch (error) {
     if (error instanceof BusError && error.code === 'disconnected') throw error;
     return undefined;
@@ -116,56 +116,56 @@ function copyOf({ server, stream }: ServerReport): readonly Copy[] {
 
 /**
  * Returns why the members must not be changed now; undefined when every server and every replica is up and current.
- * @param behindMax tolerated lag in records: the log grows during the check
+ * @param lagMax tolerated lag in records: the log grows during the check
  */
 export function unsettledReason(
   health: ClusterHealth,
   expectedServers: number,
-  behindMax = 0,
+  lagMax = 0,
 ): string | undefined {
   return (
-    metaTrouble(health, expectedServers, behindMax) ??
-    streamTrouble(health, behindMax) ??
-    copyTrouble(health, behindMax)
+    metaProblem(health, expectedServers, lagMax) ??
+    streamProblem(health, lagMax) ??
+    copyProblem(health, lagMax)
   );
 }
 
-function metaTrouble(
+function metaProblem(
   health: ClusterHealth,
   expectedServers: number,
-  behindMax: number,
+  lagMax: number,
 ): string | undefined {
   if (health.metaLeader === undefined) return 'the JetStream cluster has no leader';
   if (health.metaSize !== expectedServers)
     return `the JetStream cluster has ${health.metaSize} members, not ${expectedServers}`;
-  return peerTrouble('server', health.metaPeers, behindMax);
+  return peerProblem('server', health.metaPeers, lagMax);
 }
 
-function streamTrouble(health: ClusterHealth, behindMax: number): string | undefined {
+function streamProblem(health: ClusterHealth, lagMax: number): string | undefined {
   if (health.streamLeader === undefined) return 'the state log has no leader';
   if (health.isMigrating) return 'the state log is migrating';
   const found = health.streamReplicas.length + 1;
   if (found !== copiesExpected(health))
     return `the state log has ${found} of ${health.replicas} replicas`;
-  return peerTrouble('replica', health.streamReplicas, behindMax);
+  return peerProblem('replica', health.streamReplicas, lagMax);
 }
 
 /** Returns how many replicas should exist. After a removal there are fewer servers than replicas until the configuration follows. */
 const copiesExpected = ({ replicas, metaSize }: ClusterHealth): number =>
   Math.min(replicas, metaSize);
 
-function peerTrouble(
+function peerProblem(
   what: string,
   peers: readonly RaftMember[],
-  behindMax: number,
+  lagMax: number,
 ): string | undefined {
-  const bad = peers.find(({ current, offline, lag }) => !current || offline || lag > behindMax);
+  const bad = peers.find(({ current, offline, lag }) => !current || offline || lag > lagMax);
   if (bad === undefined) return undefined;
   const state = bad.offline ? 'offline' : 'behind';
   return `${what} ${bad.name === '' ? bad.peer : bad.name} is ${state}`;
 }
 
-function copyTrouble(health: ClusterHealth, behindMax: number): string | undefined {
+function copyProblem(health: ClusterHealth, lagMax: number): string | undefined {
   const { copies, replicas } = health;
   if (copies.length !== copiesExpected(health))
     return `${copies.length} servers have a state log replica, expected ${replicas}`;
@@ -175,7 +175,7 @@ function copyTrouble(health: ClusterHealth, behindMax: number): string | undefin
   if (damaged !== undefined) return `the replica on ${damaged.server} is damaged`;
   const [one] = copies;
   const other = copies.find(
-    ({ first, last }) => first !== one?.first || Math.abs(last - one.last) > behindMax,
+    ({ first, last }) => first !== one?.first || Math.abs(last - one.last) > lagMax,
   );
   return other === undefined || one === undefined
     ? undefined
@@ -198,7 +198,7 @@ const notMember = 10_044;
  * @param peerId identifies the server instead of its name, which a leader does not know until it has seen the server
  */
 export async function removeServer(system: NatsLink, peerId: string): Promise<boolean> {
-  const error = await ask(system, 'SERVER.REMOVE', { peer_id: peerId });
+  const error = await requestJetStream(system, 'SERVER.REMOVE', { peer_id: peerId });
   if (error === undefined) return true;
   if (error.err_code !== notMember) throw refused('SERVER.REMOVE', error);
   return false;
@@ -218,17 +218,25 @@ export function peerIdOf(serverName: string): string {
  */
 export async function stepDownStream(log: NatsLink, preferred?: string): Promise<void> {
   const verb = `STREAM.LEADER.STEPDOWN.${logNames.stream}`;
-  const error = await ask(log, verb, preferred === undefined ? {} : { placement: { preferred } });
+  const error = await requestJetStream(
+    log,
+    verb,
+    preferred === undefined ? {} : { placement: { preferred } },
+  );
   // there is no error code for this
   if (error !== undefined && !error.description.endsWith('is already leader'))
     throw refused(verb, error);
 }
 
 /** Sends a raw JetStream API request and returns its error, if any. The package has no calls for raft groups. */
-async function ask(link: NatsLink, verb: string, body: object): Promise<ApiError | undefined> {
+async function requestJetStream(
+  link: NatsLink,
+  verb: string,
+  body: object,
+): Promise<ApiError | undefined> {
   const data = Buffer.from(JSON.stringify(body));
-  const answer = await link.request(`$JS.API.${verb}`, data, changePatienceMs);
-  return answer.json<{ readonly error?: ApiError }>().error;
+  const response = await link.request(`$JS.API.${verb}`, data, changeTimeoutMs);
+  return response.json<{ readonly error?: ApiError }>().error;
 }
 
 const refused = (verb: string, { description, err_code }: ApiError): BusError =>

@@ -9,9 +9,9 @@ export interface NodeConnectionsOptions {
   /** A link of the system account. */
   readonly system: NatsLink;
   /** Returns the worker or bus client that a user name belongs to, or undefined if its connections are not limited. */
-  readonly limitedOf: (user: string) => LimitedUser | undefined;
+  readonly limitedUserOf: (user: string) => LimitedUser | undefined;
   /** Notifies a bus client that it has too many connections. Resolves when the server has the message. */
-  readonly tell: (user: string) => Promise<void>;
+  readonly notify: (user: string) => Promise<void>;
   readonly report: (event: string, fields: object) => void;
 }
 
@@ -31,7 +31,7 @@ export class NodeConnections {
   readonly #options: NodeConnectionsOptions;
   /** Upper bound of a node's connections: those in the last list, and new ones since. */
   readonly #counts = new Map<string, number>();
-  readonly #looking = new Set<string>();
+  readonly #checking = new Set<string>();
 
   constructor(options: NodeConnectionsOptions) {
     this.#options = options;
@@ -48,19 +48,19 @@ export class NodeConnections {
 
   #onConnected({ server, client }: Connected): void {
     const node = client?.user ?? '';
-    if (server?.id !== serverOf(this.#options.system) || !this.#options.limitedOf(node)) return;
+    if (server?.id !== serverOf(this.#options.system) || !this.#options.limitedUserOf(node)) return;
     if (this.#counts.size >= nodesKnownMax) this.#counts.clear();
     this.#counts.set(node, this.#count(node) + 1);
-    if (!this.#looking.has(node))
-      background(this.#look(node), this.#options.report, 'connections_not_counted');
+    if (!this.#checking.has(node))
+      background(this.#enforceLimit(node), this.#options.report, 'connections_not_counted');
   }
 
   #count(node: string): number {
     return this.#counts.get(node) ?? 0;
   }
 
-  async #look(node: string): Promise<void> {
-    this.#looking.add(node);
+  async #enforceLimit(node: string): Promise<void> {
+    this.#checking.add(node);
     try {
       while (this.#count(node) > limits.busConnectionsPerNodeMax) {
         this.#counts.set(node, 0);
@@ -70,7 +70,7 @@ export class NodeConnections {
         if (left === undefined) break;
       }
     } finally {
-      this.#looking.delete(node);
+      this.#checking.delete(node);
     }
   }
 
@@ -87,8 +87,8 @@ export class NodeConnections {
   }
 
   async #announce(user: string, connections: number): Promise<void> {
-    const { limitedOf, report, tell } = this.#options;
-    const { client } = limitedOf(user) ?? {};
+    const { limitedUserOf, report, notify } = this.#options;
+    const { client } = limitedUserOf(user) ?? {};
     if (client === undefined)
       return report('connections_refused', {
         member: user,
@@ -102,6 +102,6 @@ export class NodeConnections {
       todo: `these connections were closed, because a client may have ${limits.busConnectionsPerNodeMax} to a manager: give each program its own credentials with natswarm client create`,
     });
     // The limit is enforced even if the notification fails.
-    await tell(user).catch(() => undefined);
+    await notify(user).catch(() => undefined);
   }
 }

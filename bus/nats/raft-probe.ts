@@ -3,7 +3,7 @@
  * the survivors elect a new leader sooner. Pure; `accelerator.ts` sends and waits.
  */
 
-export interface VoteAnswer {
+export interface VoteResponse {
   readonly term: bigint;
   readonly peer: string;
 }
@@ -18,8 +18,8 @@ export interface Poke {
 }
 
 /** The result of one poll of a raft group's servers. */
-export interface Sighting {
-  readonly answers: readonly (VoteAnswer | undefined)[];
+export interface GroupSample {
+  readonly responses: readonly (VoteResponse | undefined)[];
   /** A server reports itself as the leader of the group. */
   readonly isLed: boolean;
   /** Since when a server has responded to only some requests. It is alive but waits for its disk, and it may be the leader. */
@@ -36,10 +36,10 @@ export type WaitReason = 'unknown form' | 'led' | 'busy' | 'too few answers' | '
 /** An unused name. The candidate's log is empty, so no peer may vote for it. */
 const candidate = 'natswarm';
 const requestBytes = 32;
-const answerBytes = 17;
+const responseBytes = 17;
 /** Flags of a response: the vote was granted, and the peer's log is empty. */
-const granted = 1;
-const known = 3;
+const grantedFlag = 1;
+const knownFlags = 3;
 /** Terms grow by one with each election; larger ones are corrupt. */
 const termMax = 2n ** 48n;
 
@@ -49,7 +49,7 @@ const campaignMs = 1_000;
 /** A disk that blocks its server for longer has stalled. */
 const busyMs = 1_000;
 /** A single peer cannot elect a leader, and a group of two has no majority without the other. */
-const answersMin = 2;
+const responsesMin = 2;
 
 /**
  * Encodes a vote request from a candidate with an empty log: term, last term and last index as little-endian u64, and the candidate.
@@ -63,13 +63,13 @@ export function encodeVoteRequest(term: bigint): Uint8Array {
 }
 
 /** Decodes a response to a vote request. Returns undefined for an unknown format or a granted vote, as neither allows a conclusion. */
-export function decodeVoteAnswer(data: Uint8Array): VoteAnswer | undefined {
-  if (data.length !== answerBytes) return undefined;
-  const answer = Buffer.from(data);
-  const term = answer.readBigUInt64LE(0);
-  const peer = answer.toString('latin1', 8, 16);
-  const flags = answer.readUInt8(16);
-  const isKnown = flags <= known && (flags & granted) === 0;
+export function decodeVoteResponse(data: Uint8Array): VoteResponse | undefined {
+  if (data.length !== responseBytes) return undefined;
+  const response = Buffer.from(data);
+  const term = response.readBigUInt64LE(0);
+  const peer = response.toString('latin1', 8, 16);
+  const flags = response.readUInt8(16);
+  const isKnown = flags <= knownFlags && (flags & grantedFlag) === 0;
   return isKnown && term < termMax && /^[0-9A-Za-z]{8}$/.test(peer) ? { term, peer } : undefined;
 }
 
@@ -79,16 +79,16 @@ export function decodeVoteAnswer(data: Uint8Array): VoteAnswer | undefined {
  * never while a leader responds, or a server may be storing a record or a vote.
  */
 export function nextStep(
-  { answers, isLed, busySince, now }: Sighting,
+  { responses, isLed, busySince, now }: GroupSample,
   last: Poke | undefined,
 ): ElectionStep {
-  const terms = answers.map((answer) => answer?.term);
+  const terms = responses.map((response) => response?.term);
   if (terms.includes(undefined)) return { kind: 'wait', reason: 'unknown form', last };
   if (isLed) return { kind: 'wait', reason: 'led', last };
   if (busySince !== undefined && now - busySince < busyMs)
     return { kind: 'wait', reason: 'busy', last };
-  const peers = new Set(answers.map((answer) => answer?.peer));
-  if (peers.size < answersMin) return { kind: 'wait', reason: 'too few answers', last };
+  const peers = new Set(responses.map((response) => response?.peer));
+  if (peers.size < responsesMin) return { kind: 'wait', reason: 'too few answers', last };
   const highest = terms.reduce<bigint>((max, term = 0n) => (term > max ? term : max), 0n);
   const poke = last === undefined ? undefined : withRise(last, highest, now);
   if (poke !== undefined && !isOver(poke, now))

@@ -5,7 +5,7 @@ import type { LogLevel } from './server.ts';
  * Errors that nats-server logs while servers find each other, or before the auth callout is served. They belong to every start
  * of several managers, and to changes of the managers; they are reported when they last.
  */
-const passing: Readonly<Record<string, RegExp>> = {
+const transientErrors: Readonly<Record<string, RegExp>> = {
   routes:
     /certificate not pinned|TLS route handshake error|Error trying to connect to route|Error flushing: |routing to be established|(?:contact|not current) with (?:a|the) meta leader/,
   authentication: /- authentication error$|Readloop processing time/,
@@ -31,13 +31,14 @@ export function boundedLines(
 ): (level: LogLevel, line: string) => void {
   const kinds = { warn: new Throttle(warningsMax), error: new Throttle(warningsMax) };
   const lasting = new Lasting();
-  const isTold = (line: string): boolean => {
-    const [kind] = Object.entries(passing).find(([, pattern]) => pattern.test(line)) ?? [];
-    return kind === undefined ? !harmless.test(line) : lasting.isSo(kind, now());
+  const shouldReport = (line: string): boolean => {
+    const [kind] = Object.entries(transientErrors).find(([, pattern]) => pattern.test(line)) ?? [];
+    return kind === undefined ? !harmless.test(line) : lasting.isLasting(kind, now());
   };
   return (level, line) => {
     // Info lines, such as the server's banner, are also logged at debug level.
-    if ((level !== 'warn' && level !== 'error') || !isTold(line)) return write('debug', { line });
+    if ((level !== 'warn' && level !== 'error') || !shouldReport(line))
+      return write('debug', { line });
     const suppressed = kinds[level].pass(kindOfLine(line), now());
     if (suppressed !== undefined) write(level, suppressed === 0 ? { line } : { line, suppressed });
   };

@@ -4,27 +4,27 @@ import type { BusTls } from './dialer.ts';
 import type { ClusterChanges, NatsServer } from './server.ts';
 
 /** How a reload request is debounced. */
-interface Settling {
+interface Debounce {
   /** The reload starts once no further request has arrived for this long. */
   readonly quietMs: number;
   /** The reload starts at the latest this long after the request. */
   readonly latestMs: number;
 }
-const never: Settling = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
+const never: Debounce = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
 
 /**
  * How long a change of the server's files waits for others: a reload may close every node's connection, and a root rotation
  * changes much at once. Certificates of a new root follow soon after it; certificates of a removed root are refused by the auth
  * callout already.
  */
-const settling = {
+const debounce = {
   // A joining manager waits for this reload.
   newManager: { quietMs: 0, latestMs: 0 },
   urgent: { quietMs: 250, latestMs: 750 },
   moreRoots: { quietMs: 600, latestMs: 1_200 },
   fewerRoots: { quietMs: 5_000, latestMs: 10_000 },
   failed: { quietMs: 5_000, latestMs: 10_000 },
-} as const satisfies Record<string, Settling>;
+} as const satisfies Record<string, Debounce>;
 
 export interface ServerReloadsOptions {
   readonly server: Pick<NatsServer, 'reload'>;
@@ -55,13 +55,13 @@ export class ServerReloads {
   }
 
   certificatesChanged(): void {
-    this.#ask(settling[kindOf(this.#tls, this.#options.tls())]);
+    this.#requestReload(debounce[kindOf(this.#tls, this.#options.tls())]);
   }
   peersChanged(): void {
     const { routes } = this.#options.cluster();
     const isMore = routes.length > this.#routes;
     this.#routes = routes.length;
-    this.#ask(isMore ? settling.newManager : settling.urgent);
+    this.#requestReload(isMore ? debounce.newManager : debounce.urgent);
   }
 
   /** Drops requests whose reload has not begun. */
@@ -72,7 +72,7 @@ export class ServerReloads {
   }
 
   /** Requests a reload. The most urgent request since the last reload determines when it starts. */
-  #ask({ quietMs, latestMs }: Settling): void {
+  #requestReload({ quietMs, latestMs }: Debounce): void {
     this.#quietMs = Math.min(this.#quietMs, quietMs);
     this.#latestAt = Math.min(this.#latestAt, this.#options.clock.now() + latestMs);
     if (!this.#isReloading) this.#schedule();
@@ -99,7 +99,7 @@ export class ServerReloads {
       if (isReloaded) onReloaded();
     } catch (error) {
       onFailed(error as Error);
-      this.#ask(settling.failed);
+      this.#requestReload(debounce.failed);
     } finally {
       this.#isReloading = false;
       if (this.#latestAt < never.latestMs) this.#schedule();
@@ -107,7 +107,7 @@ export class ServerReloads {
   }
 }
 
-function kindOf(before: BusTls, after: BusTls): keyof typeof settling {
+function kindOf(before: BusTls, after: BusTls): keyof typeof debounce {
   if (before.cert !== after.cert || before.key !== after.key) return 'urgent';
   const known = new Set(rootsIn(before));
   return rootsIn(after).every((root) => known.has(root)) ? 'fewerRoots' : 'moreRoots';

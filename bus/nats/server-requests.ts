@@ -4,7 +4,7 @@ import type { NatsLink } from './link.ts';
 
 /* Lists and closes ("kicks") the connections of a nats-server through its system requests CONNZ and KICK. */
 
-const patienceMs = 2_000;
+const timeoutMs = 2_000;
 
 /** A connection in nats-server's list; the fields that are used here. */
 export interface ListedConnection {
@@ -22,7 +22,7 @@ export interface ConnectionsWanted {
   readonly acc?: string;
 }
 
-interface Answer {
+interface ServerResponse {
   readonly data?: {
     readonly connections?: readonly ListedConnection[];
     /** The number of matching connections, including those beyond the limit. */
@@ -39,17 +39,21 @@ export async function connectionsOf(
   wanted: ConnectionsWanted,
   connectionsMax: number,
 ): Promise<readonly ListedConnection[]> {
-  const answer = await ask(system, 'CONNZ', { ...wanted, sort: 'cid', limit: connectionsMax });
-  return answer.data?.connections ?? [];
+  const response = await requestServer(system, 'CONNZ', {
+    ...wanted,
+    sort: 'cid',
+    limit: connectionsMax,
+  });
+  return response.data?.connections ?? [];
 }
 
 /** Returns how many connections the link's server has. Rejects with `BusError` if it does not respond. */
 export const countConnections = async (system: NatsLink): Promise<number> =>
-  (await ask(system, 'CONNZ', { limit: 1 })).data?.total ?? 0;
+  (await requestServer(system, 'CONNZ', { limit: 1 })).data?.total ?? 0;
 
 /** Closes connections of the link's server, one after the other. Rejects with `BusError` if it does not respond. */
 export async function kick(system: NatsLink, cids: readonly number[]): Promise<void> {
-  for (const cid of cids) await ask(system, 'KICK', { cid });
+  for (const cid of cids) await requestServer(system, 'KICK', { cid });
 }
 
 /** Closes thousands of connections without awaiting each response. Resolves when the server has received all requests. */
@@ -66,11 +70,14 @@ export async function kickMany(system: NatsLink, cids: readonly number[]): Promi
  * Closes the server's connections that are older than `system`, except those of `exemptUsers`. Rejects with `BusError` when the
  * server does not respond.
  */
-export async function kickOlderThanLink(system: NatsLink, kept: readonly string[]): Promise<void> {
+export async function kickOlderThanLink(
+  system: NatsLink,
+  exemptUsers: readonly string[],
+): Promise<void> {
   const own = system.connection().info?.client_id ?? Number.POSITIVE_INFINITY;
   const all = await connectionsOf(system, { auth: true }, limits.busConnectionsMax);
   const old = all.filter(
-    ({ cid, authorized_user: user = '' }) => cid < own && !kept.includes(user),
+    ({ cid, authorized_user: user = '' }) => cid < own && !exemptUsers.includes(user),
   );
   await kickMany(
     system,
@@ -81,15 +88,19 @@ export async function kickOlderThanLink(system: NatsLink, kept: readonly string[
 const subjectOf = (system: NatsLink, verb: 'CONNZ' | 'KICK'): string =>
   `$SYS.REQ.SERVER.${serverOf(system)}.${verb}`;
 
-async function ask(system: NatsLink, verb: 'CONNZ' | 'KICK', body: object): Promise<Answer> {
+async function requestServer(
+  system: NatsLink,
+  verb: 'CONNZ' | 'KICK',
+  body: object,
+): Promise<ServerResponse> {
   const data = Buffer.from(JSON.stringify(body));
-  return (await system.request(subjectOf(system, verb), data, patienceMs)).json<Answer>();
+  return (await system.request(subjectOf(system, verb), data, timeoutMs)).json<ServerResponse>();
 }
 
 /** By then a connection that an outdated manager has admitted is in the server's list, ms. */
 const lateMs = authTimeoutSeconds * 1_000 + 500;
 /** How far a manager may be behind, ms. */
-const behindMs = 1_000;
+const lagMs = 1_000;
 
 /**
  * Closes all connections of a node or a client to the server that `system` is connected to. The next attempt is checked again.
@@ -104,10 +115,10 @@ export async function cutOff(
 ): Promise<number> {
   const now = Date.now();
   const closed = await closeOlder(system, id, connectionsMax, now);
-  const again = (): void => {
-    closeOlder(system, id, connectionsMax, now + behindMs).catch(() => undefined);
+  const secondPass = (): void => {
+    closeOlder(system, id, connectionsMax, now + lagMs).catch(() => undefined);
   };
-  setTimeout(again, lateMs).unref();
+  setTimeout(secondPass, lateMs).unref();
   return closed;
 }
 

@@ -12,7 +12,7 @@ const sumsFile = 'blocks.sha256';
 const indexFile = 'index.db';
 
 /** Saves checksums of the blocks, for `checkStore`. Call it after the server has exited. */
-export async function rememberStore(storeDir: string): Promise<void> {
+export async function saveStoreChecksums(storeDir: string): Promise<void> {
   const lines: string[] = [];
   for (const name of await filesOf(storeDir, '.blk'))
     lines.push(`${await sumOf(storeDir, name)}  ${name}\n`);
@@ -35,7 +35,7 @@ export async function checkStore(storeDir: string): Promise<readonly string[]> {
 }
 
 /** Removes nats-server's index, so that it rereads its blocks, notices damaged records and fetches them from the other servers. */
-export async function mistrustStore(storeDir: string): Promise<void> {
+export async function removeStoreIndex(storeDir: string): Promise<void> {
   for (const name of await filesOf(storeDir, indexFile)) await rm(join(storeDir, name));
 }
 

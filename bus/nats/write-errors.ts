@@ -1,5 +1,5 @@
 /** The lines after which nats-server writes no more until it restarts. They are anchored, because other lines quote what clients send. */
-const givenUp: readonly RegExp[] = [
+const fatalWriteErrors: readonly RegExp[] = [
   /^(RAFT|Filestore) \[[^\]]*\] Critical write error: /,
   /^JetStream (stream '[^']*'|cluster meta group) critical write error: /,
   /^JetStream (out of |file resource limits exceeded|failed to store .*no space left)/,
@@ -8,4 +8,4 @@ const givenUp: readonly RegExp[] = [
 
 /** Returns the innermost cause if a log line reports a fatal write error, such as `read-only file system`, and otherwise undefined. */
 export const writeErrorIn = (line: string): string | undefined =>
-  givenUp.some((pattern) => pattern.test(line)) ? line.split(': ').at(-1) : undefined;
+  fatalWriteErrors.some((pattern) => pattern.test(line)) ? line.split(': ').at(-1) : undefined;

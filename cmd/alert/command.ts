@@ -2,13 +2,13 @@ import { type Command, Option } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
 import { targetTypes } from '../../domain/model/alerting.ts';
 import { formatOption } from '../docker-compat.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import type { AlertOptions } from './run.ts';
 
 type Verb = 'add' | 'test' | 'remove' | 'silence';
 const load = () => import('./run.ts');
 const run = (verb: Verb) => (word: string, options: AlertOptions) =>
-  reporting(async () => (await load())[verb](word, options));
+  runAndExit(async () => (await load())[verb](word, options));
 
 export function addAlertCommands(program: Command): void {
   const alert = program.command('alert').description("send the swarm's problems to people");
@@ -19,7 +19,7 @@ export function addAlertCommands(program: Command): void {
   daemonCommand(alert, 'test <NAME>', 'send a test message to a target').action(run('test'));
   daemonCommand(alert, 'ls', 'list targets and open alerts')
     .addOption(formatOption())
-    .action((options: AlertOptions) => reporting(async () => (await load()).list(options)));
+    .action((options: AlertOptions) => runAndExit(async () => (await load()).list(options)));
   daemonCommand(
     alert,
     'silence <DURATION>',

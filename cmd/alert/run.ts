@@ -34,12 +34,12 @@ export async function remove(id: string, { host }: AlertOptions): Promise<string
 export async function test(id: string, { host }: AlertOptions): Promise<string> {
   const call = operationsAt(host);
   await call('alert.test', { id });
-  const look = async () => {
+  const checkTest = async () => {
     const target = (await call('alert.list', {})).Targets.find(({ ID }) => ID === id);
     if (target === undefined) throw new Error(`target ${id} was removed meanwhile`);
     return target.Test?.Done ? target : undefined;
   };
-  const { Test, Warnings } = await waitFor(`the response of ${id}`, look, testLimitS);
+  const { Test, Warnings } = await waitFor(`the response of ${id}`, checkTest, testLimitS);
   warn(Warnings);
   const error = Test?.Error;
   if (error !== undefined) throw new Error(`${id} has not accepted the test: ${error}`);

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { addDaemonOptions } from '../../daemon/config.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import type { BackupOptions, RestoreOptions } from './run.ts';
 
 const keyFileHelp = 'file containing the backup key';
@@ -19,7 +19,7 @@ export function addBackupCommands(program: Command): void {
     )
     .option(...replaceFlag)
     .action((file: string, options: BackupOptions) =>
-      reporting(async () => (await import('./run.ts')).backup(file, options)),
+      runAndExit(async () => (await import('./run.ts')).backup(file, options)),
     );
   addDaemonOptions(
     program
@@ -34,6 +34,6 @@ export function addBackupCommands(program: Command): void {
       '\nAccepts the daemon’s options. After restoring, start the daemon with the same values.',
     )
     .action((file: string, options: RestoreOptions, command: Command) =>
-      reporting(async () => (await import('./run.ts')).restore(file, options, command)),
+      runAndExit(async () => (await import('./run.ts')).restore(file, options, command)),
     );
 }

@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { readText } from '../../daemon/read-text.ts';
 import { unpackBackup } from '../../actors/manager/replica/backup.ts';
 import { formatUnlockKey, isWrapped, newKey, parseUnlockKey } from '../../pki/mod.ts';
-import { askDaemon } from '../../client/ask-daemon.ts';
+import { requestDaemon } from '../../client/daemon-request.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { claimDirectory } from '../../daemon/directory.ts';
 import { isOwnFile, requireFree, requireOwn, writeOwnFile } from '../../client/new-file.ts';
@@ -33,15 +33,15 @@ export async function backup(
 ): Promise<string> {
   const previous = `${file}.previous`;
   const hasEarlier = isBackup(file);
-  const mayKeep = isBackup(previous) || !existsSync(previous);
+  const canSavePrevious = isBackup(previous) || !existsSync(previous);
   if (!replace && !hasEarlier) requireFree(file);
   if (!replace && hasEarlier && !isBackup(previous)) requireFree(previous);
-  const isKnown = keyFile !== undefined && existsSync(keyFile);
-  if (isKnown) requireOwn(keyFile);
-  const bytes = await askDaemon(host, { method: 'GET', path: '/natswarm/backup' });
-  const key = isKnown ? keyIn(keyFile) : newKey();
-  if (keyFile !== undefined && !isKnown) writeOwnFile(keyFile, `${formatUnlockKey(key)}\n`);
-  if (hasEarlier && mayKeep) writeOwnFile(previous, readFileSync(file), true);
+  const hasKeyFile = keyFile !== undefined && existsSync(keyFile);
+  if (hasKeyFile) requireOwn(keyFile);
+  const bytes = await requestDaemon(host, { method: 'GET', path: '/natswarm/backup' });
+  const key = hasKeyFile ? keyIn(keyFile) : newKey();
+  if (keyFile !== undefined && !hasKeyFile) writeOwnFile(keyFile, `${formatUnlockKey(key)}\n`);
+  if (hasEarlier && canSavePrevious) writeOwnFile(previous, readFileSync(file), true);
   writeOwnFile(file, sealBackup(bytes, key), replace || hasEarlier);
   const written = `${file}: ${describeBackup(unpackBackup(bytes))}`;
   if (keyFile !== undefined)
@@ -64,8 +64,8 @@ export async function restore(
   try {
     const files = new NodeFiles(config.stateDir);
     const addresses = await prepareRestore(files, config);
-    const key = options.keyFile === undefined ? await askKey() : keyIn(options.keyFile);
-    const opened = explained(`cannot restore ${file}`, () => openBackup(sealed, key));
+    const key = options.keyFile === undefined ? await promptKey() : keyIn(options.keyFile);
+    const opened = withErrorPrefix(`cannot restore ${file}`, () => openBackup(sealed, key));
     const { nodeId } = await restoreBackup(opened, files, config, addresses, Date.now());
     return (
       `Restored: ${describeBackup(opened)}\n` +
@@ -77,7 +77,7 @@ export async function restore(
   }
 }
 
-function explained<T>(what: string, run: () => T): T {
+function withErrorPrefix<T>(what: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
@@ -88,7 +88,7 @@ function explained<T>(what: string, run: () => T): T {
 const keyIn = (file: string): Buffer => keyFrom(readText(file), `in ${file}`);
 
 /** Prompts for the backup key. Rejects if the input closes before a line is entered. */
-async function askKey(): Promise<Buffer> {
+async function promptKey(): Promise<Buffer> {
   // without an output, the key is not echoed
   const lines = createInterface({ input: process.stdin, terminal: process.stdin.isTTY });
   process.stderr.write('Backup key: ');

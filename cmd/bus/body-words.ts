@@ -15,16 +15,16 @@ export function bodyFrom(
       const [, name = word, value = ''] = /^([^=]*)=(.*)$/s.exec(word) ?? [];
       const schema = properties[name];
       if (schema === undefined || !word.includes('='))
-        throw new Error(`"${word}" is not FIELD=VALUE; fields are ${described(properties)}`);
+        throw new Error(`"${word}" is not FIELD=VALUE; fields are ${describeFields(properties)}`);
       return [name, valueFrom(name, value, schema)];
     }),
   );
   const missing = required.filter((name) => !(name in body));
   if (missing.length === 0) return body;
-  throw new Error(`${missing.join(' and ')} missing; fields are ${described(properties)}`);
+  throw new Error(`${missing.join(' and ')} missing; fields are ${describeFields(properties)}`);
 }
 
-const described = (properties: NonNullable<JsonSchema['properties']>): string =>
+const describeFields = (properties: NonNullable<JsonSchema['properties']>): string =>
   Object.entries(properties)
     .map(([name, { type = '', description = '' }]) => `\n  ${name} (${type}): ${description}`)
     .join('') || 'none';
@@ -34,8 +34,8 @@ function valueFrom(name: string, value: string, { type }: JsonSchema): unknown {
   // Strings are passed unchanged, because they may be secrets.
   if (type === 'string') return file === undefined ? value : readFileSync(file, 'utf8');
   const text = file === undefined ? value : readText(file);
-  const truth = type === 'boolean' ? truthIn(text) : undefined;
-  if (truth !== undefined) return truth;
+  const booleanValue = type === 'boolean' ? truthIn(text) : undefined;
+  if (booleanValue !== undefined) return booleanValue;
   try {
     return parseJson(text);
   } catch (error) {

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getJson, operationsAt } from '../../client/client.ts';
-import { rootRightsIn } from '../../domain/interface/clients/rights.ts';
+import { rootPermissionsIn } from '../../domain/interface/clients/permissions.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import {
   createRequest,
@@ -43,7 +43,7 @@ export async function create(
     await operationsAt(host)('client.remove', { id: grant.ID });
     throw error;
   }
-  const root = rootRightsIn(allow);
+  const root = rootPermissionsIn(allow);
   if (root.length > 0)
     process.stderr.write(
       `Warning: with ${root.join(', ')}, ${name} can run its own programs, write to the nodes' files or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,

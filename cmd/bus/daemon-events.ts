@@ -6,7 +6,7 @@ import { isUnavailable, retry } from '../../client/wait.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { generationOf } from '../../domain/model/event-id.ts';
 import type { RecordPlace } from '../../domain/common/record-place.ts';
-import { type ChangeEvent, type EventOptions, missed, placeOf } from '../../sdk/events.ts';
+import { type ChangeEvent, type EventOptions, missedEvents, placeOf } from '../../sdk/events.ts';
 
 const pollEveryMs = 500;
 /** A position beyond the end of the log. Its page is empty, and names the actual end. */
@@ -30,7 +30,7 @@ export async function* daemonEvents(
     } catch (error) {
       if (!mayWait || !isUnavailable(error)) throw error;
       warn(`waiting for the manager: ${errorText(error)}`);
-      return retry(read, { limitMs: Number.POSITIVE_INFINITY, mayPass: isUnavailable });
+      return retry(read, { limitMs: Number.POSITIVE_INFINITY, isRetryable: isUnavailable });
     }
   };
   const firstPlace = async (): Promise<RecordPlace> => {
@@ -38,11 +38,11 @@ export async function* daemonEvents(
     return isFollowing ? (await readPage(beyondEnd)).next : { after: 0 };
   };
   const begin = since === undefined ? await firstPlace() : { since: since.toISOString() };
-  let last = yield* missed(readPage, begin, generationOf(String(after)));
+  let last = yield* missedEvents(readPage, begin, generationOf(String(after)));
   if (!isFollowing) return;
   mayWait = true;
   for (;;) {
     await sleep(pollEveryMs);
-    last = yield* missed(readPage, last.place, last.generation);
+    last = yield* missedEvents(readPage, last.place, last.generation);
   }
 }

@@ -6,11 +6,11 @@ import type { EventData } from '../../domain/interface/events/schemas.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { isEventId } from '../../domain/model/event-id.ts';
 import { kinds as objectKinds } from '../../domain/store/kinds/table.ts';
-import { meant } from '../../domain/common/nearest.ts';
+import { suggestionOrChoices } from '../../domain/common/nearest.ts';
 import { printableJson, printableLine } from '../../domain/common/printable.ts';
 import type { ChangeEvent } from '../../sdk/mod.ts';
 import { exitWithClosedPipe } from '../closed-pipe.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import { eventKind, printedEvent } from './event-line.ts';
 import { withSwarm } from './send-watch.ts';
@@ -40,33 +40,35 @@ export function addEventsCommand(program: Command): void {
     .option(
       '--after <ID>',
       'resume after the event with this ID (see --json), or after a log index',
-      position,
+      parsePosition,
     )
     .option(
       '--kind <KIND,…>',
       'filter by event kind, comma-separated: task, service, node, …',
-      kinds,
+      parseKinds,
     )
     .option('--no-follow', 'exit after the last event instead of waiting for new ones')
     .option('--json', 'print one JSON object per line')
-    .action((dir: string | undefined, flags: Flags) => reporting(() => showEvents(dir, flags)));
+    .action((dir: string | undefined, flags: Flags) => runAndExit(() => showEvents(dir, flags)));
 }
 
 /** Kinds of objects that have events. */
-const kindsThereAre = objectKinds.filter((kind) => kind !== 'actor' && kind !== 'request');
+const eventKinds = objectKinds.filter((kind) => kind !== 'actor' && kind !== 'request');
 
-function kinds(text: string): readonly string[] {
+function parseKinds(text: string): readonly string[] {
   const words = text.split(/[\s,]+/).filter(Boolean);
   return words.map((word) => {
     const given = word.toLowerCase();
     // the plural is accepted, too, as in `docker service ls`
-    const found = kindsThereAre.find((kind) => given === kind || given === `${kind}s`);
+    const found = eventKinds.find((kind) => given === kind || given === `${kind}s`);
     if (found !== undefined) return found;
-    throw new InvalidArgumentError(`unknown kind "${word}"${meant(word, kindsThereAre)}`);
+    throw new InvalidArgumentError(
+      `unknown kind "${word}"${suggestionOrChoices(word, eventKinds)}`,
+    );
   });
 }
 
-function position(text: string): number | string {
+function parsePosition(text: string): number | string {
   if (isEventId(text)) return text;
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw new InvalidArgumentError(

@@ -5,7 +5,7 @@ import type { JsonSchema } from '../../domain/model/json-schema.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { columns } from '../../lib/columns.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { bodyFrom } from './body-words.ts';
 
 /** Adds `natswarm send` and `natswarm watch`, which act as a bus client, with the credentials that `natswarm client create` wrote. */
@@ -18,10 +18,12 @@ export function addBusCommands(program: Command): void {
       '\nOmit OPERATION to list all operations. Values are strings or JSON, depending on the field.\nUse @FILE to read a value from a file, as in spec=@web.json.',
     )
     .action((dir: string, operation: string | undefined, words: readonly string[]) =>
-      reporting(() =>
+      runAndExit(() =>
         withSwarm(dir, async (swarm) => {
-          const wanted = await describedBy(swarm);
-          return operation === undefined ? listed(wanted) : send(swarm, wanted, operation, words);
+          const operations = await fetchOperations(swarm);
+          return operation === undefined
+            ? renderOperations(operations)
+            : send(swarm, operations, operation, words);
         }),
       ),
     );
@@ -29,21 +31,21 @@ export function addBusCommands(program: Command): void {
     .command('watch <DIR> <SERVICE>')
     .description('wait for a service to converge; fails if its update is paused or rolled back')
     .action((dir: string, service: string) =>
-      reporting(() => withSwarm(dir, (swarm) => watch(swarm, service))),
+      runAndExit(() => withSwarm(dir, (swarm) => watch(swarm, service))),
     );
 }
 
 /** Timeout for the managers' first response, ms. It is longer than a leader election. */
-const silenceMs = 30_000;
+const connectTimeoutMs = 30_000;
 
 /** Connects as a bus client, runs `act` and disconnects. Rejects if no manager responds; the pending connection then closes on exit. */
 export async function withSwarm<T>(dir: string, act: (swarm: Swarm) => Promise<T>): Promise<T> {
-  const late = setTimeout(silenceMs).then(() => {
+  const timeout = setTimeout(connectTimeoutMs).then(() => {
     throw new Error(
       `no manager is responding; run "natswarm client check ${shellWord(dir)}" to diagnose`,
     );
   });
-  const swarm = await Promise.race([reach(dir), late]);
+  const swarm = await Promise.race([connect(dir), timeout]);
   try {
     return await act(swarm);
   } finally {
@@ -51,24 +53,24 @@ export async function withSwarm<T>(dir: string, act: (swarm: Swarm) => Promise<T
   }
 }
 
-async function reach(dir: string): Promise<Swarm> {
+async function connect(dir: string): Promise<Swarm> {
   const { Swarm } = await import('../../sdk/mod.ts');
   const swarm = await Swarm.connect(dir);
   await swarm.request('client.self');
   return swarm;
 }
 
-interface Wanted {
+interface OperationInfo {
   readonly summary: string;
   readonly payload: JsonSchema;
 }
-type AllWanted = ReadonlyMap<string, Wanted>;
+type OperationTable = ReadonlyMap<string, OperationInfo>;
 
 /** Fetches the operations' descriptions from the managers, because newer managers may have operations that this CLI does not know. */
-async function describedBy(swarm: Swarm): Promise<AllWanted> {
+async function fetchOperations(swarm: Swarm): Promise<OperationTable> {
   const { channels } = (await swarm.request('api.describe')) as {
     readonly channels: Readonly<
-      Record<string, { readonly messages: { readonly request?: Wanted } }>
+      Record<string, { readonly messages: { readonly request?: OperationInfo } }>
     >;
   };
   return new Map(
@@ -78,31 +80,31 @@ async function describedBy(swarm: Swarm): Promise<AllWanted> {
   );
 }
 
-const fieldsOf = ({ payload: { properties = {}, required = [] } }: Wanted): string =>
+const fieldsOf = ({ payload: { properties = {}, required = [] } }: OperationInfo): string =>
   Object.keys(properties)
     .map((name) => (required.includes(name) ? name : `[${name}]`))
     .join(' ');
 
-const listed = (wanted: AllWanted): string =>
+const renderOperations = (operations: OperationTable): string =>
   columns([
     ['OPERATION', 'FIELDS', ''],
-    ...[...wanted].map(([name, one]) => [name, fieldsOf(one), one.summary]),
+    ...[...operations].map(([name, one]) => [name, fieldsOf(one), one.summary]),
   ]).join('\n');
 
 async function send(
   swarm: Swarm,
-  all: AllWanted,
+  all: OperationTable,
   operation: string,
   words: readonly string[],
 ): Promise<string> {
-  const wanted = all.get(operation);
-  if (wanted === undefined) {
+  const info = all.get(operation);
+  if (info === undefined) {
     const near = nearest(operation, [...all.keys()]);
     throw new Error(
-      `unknown operation "${operation}"${near === undefined ? '' : ` (did you mean ${near}?)`}; available operations:\n\n${listed(all)}`,
+      `unknown operation "${operation}"${near === undefined ? '' : ` (did you mean ${near}?)`}; available operations:\n\n${renderOperations(all)}`,
     );
   }
-  const body = bodyFrom(words, wanted.payload);
+  const body = bodyFrom(words, info.payload);
   return JSON.stringify(await swarm.request(operation, body), undefined, 2);
 }
 

@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { ownFolder, replaceFlag, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 const validityMs = 5 * 365 * 24 * 3_600_000;
 
@@ -21,7 +21,7 @@ export function addApiCertificatesCommand(program: Command): void {
     )
     .option(...replaceFlag)
     .action((dir: string, { address, replace }: Options) =>
-      reporting(() => makeCertificates(resolve(dir), address, Date.now(), replace)),
+      runAndExit(() => makeCertificates(resolve(dir), address, Date.now(), replace)),
     );
 }
 

@@ -1,8 +1,8 @@
 import type { EventData } from '../../domain/interface/events/schemas.ts';
-import type { ToldEvent } from '../../api/clients/event-feed.ts';
+import type { ClientEvent } from '../../api/clients/event-feed.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { changeWords } from '../../api/watch/change-words.ts';
-import { senderText, wordsOf } from '../../dashboard/model/sender-text.ts';
+import { senderText, kindAndNameOf } from '../../dashboard/model/sender-text.ts';
 
 /** One change of the swarm, as `natswarm audit --json` prints it. It has no values of specs, since these may be secret. */
 export interface AuditEntry {
@@ -20,12 +20,12 @@ export interface AuditEntry {
 }
 
 /** Reports whether an event belongs in the audit log. Task events do only for scheduled jobs, where they show how a run ended. */
-export const isAudited = ({ data }: ToldEvent): boolean => {
+export const isAudited = ({ data }: ClientEvent): boolean => {
   const { service, isScheduled }: EventData = data;
   return service === undefined || isScheduled === true;
 };
 
-export function auditEntry({ id, type, time, data: given }: ToldEvent): AuditEntry {
+export function auditEntry({ id, type, time, data: given }: ClientEvent): AuditEntry {
   const data = given as EventData;
   const [, kind = '', action = ''] = type.split('.');
   // a task is listed under its service
@@ -59,9 +59,9 @@ export function passesFilter(
   const isObject = (kind: string, word: string): boolean =>
     entry.kind === kind &&
     [entry.name, entry.objectId, hostnames.get(entry.objectId)].includes(word);
-  const isNamed = service === undefined && node === undefined;
+  const hasNoObjectFilter = service === undefined && node === undefined;
   const isChosen =
-    isNamed ||
+    hasNoObjectFilter ||
     (service !== undefined && isObject('service', service)) ||
     (node !== undefined && isObject('node', node));
   return isChosen && (by === undefined || namesOf(entry, hostnames).includes(by));
@@ -72,7 +72,7 @@ function namesOf(
   { by, via = '' }: AuditEntry,
   hostnames: ReadonlyMap<string, string>,
 ): readonly (string | undefined)[] {
-  const [kind, name = ''] = wordsOf(by);
+  const [kind, name = ''] = kindAndNameOf(by);
   const words = via.split(' ');
   const hostname = hostnames.get(name);
   // the name in a certificate may have spaces

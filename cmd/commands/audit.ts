@@ -6,7 +6,7 @@ import type { ApiNode } from '../../domain/model/docker-api.ts';
 import { printableJson } from '../../domain/common/printable.ts';
 import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import {
   type AuditEntry,
@@ -46,7 +46,7 @@ Entries name the changed fields. Values are shown only for images, replicas and
 availability. Each manager keeps its own history, limited by --events-kept-mb
 and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
     )
-    .action((flags: Flags) => reporting(() => audit(flags)));
+    .action((flags: Flags) => runAndExit(() => audit(flags)));
 }
 
 /** The event types to request. Tasks are changed by natswarm, not by commands, so only their final states are included. */
@@ -101,7 +101,7 @@ const gapText = (missingBefore: string): string =>
 async function* pages(host: string | undefined, since: Date, until: Date): AsyncGenerator<Page> {
   const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
-  const begunAt = Date.parse(CreatedAt) + beginMs;
+  const begunAt = Date.parse(CreatedAt) + firstChangeWithinMs;
   let hasGap = false;
   for await (const page of pastPages((path) => getJson(host, path), {
     since: since.getTime(),
@@ -121,7 +121,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
 }
 
 /** A new swarm records a change, its first node becoming ready, within this time, ms. A history that starts that early is complete. */
-const beginMs = 60_000;
+const firstChangeWithinMs = 60_000;
 
 async function hostnamesOf(host: string | undefined): Promise<ReadonlyMap<string, string>> {
   const nodes = await getJson<readonly ApiNode[]>(host, '/nodes');

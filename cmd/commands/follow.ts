@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { askDaemon } from '../../client/ask-daemon.ts';
+import { requestDaemon } from '../../client/daemon-request.ts';
 import { daemonCommand, hostFrom } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 export function addFollowCommand(program: Command): void {
   daemonCommand(
@@ -10,10 +10,13 @@ export function addFollowCommand(program: Command): void {
     'follow',
     'recover a diverged manager by resynchronizing its state from the other managers',
   ).action(({ host }: { readonly host?: string }) =>
-    reporting(async () => {
+    runAndExit(async () => {
       // an explicit host prevents failover, which would discard the state of another manager
       const { url } = hostFrom(host);
-      await askDaemon(isSsh(url) ? url : host, { method: 'POST', path: '/natswarm/log/follow' });
+      await requestDaemon(isSsh(url) ? url : host, {
+        method: 'POST',
+        path: '/natswarm/log/follow',
+      });
       return 'This manager’s state was set aside. It will resynchronize from the other managers.';
     }),
   );

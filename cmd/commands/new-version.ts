@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { operationsAt } from '../../client/client.ts';
 import { type DependencyKind, dependencyKinds } from '../../domain/model/dependency.ts';
 import { hostFlag } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 interface Options {
   readonly host?: string;
@@ -33,7 +33,7 @@ service can roll back to it. Unscheduled jobs are not updated, because an update
 would run them.`,
       )
       .action((name: string, file: string, options: Options) =>
-        reporting(() => update(kind, name, file, options)),
+        runAndExit(() => update(kind, name, file, options)),
       );
 }
 

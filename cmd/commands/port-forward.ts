@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { askHost, findHost, messageIn, openRequest } from '../../client/ask-daemon.ts';
+import { requestHost, findHost, messageIn, openRequest } from '../../client/daemon-request.ts';
 import { daemonCommand, type DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { pipeStreams } from '../../sockets/pipe.ts';
@@ -19,24 +19,24 @@ export function addPortForwardCommand(program: Command): void {
     )
     .action(async (task: string, words: string[], { host }: { readonly host?: string }) => {
       try {
-        const ways = words.map(wayFrom);
+        const mappings = words.map(parsePortMapping);
         const daemon = await findHost(host);
         await requireTask(daemon, task);
-        await Promise.all(ways.map((way) => listen(daemon, task, way)));
+        await Promise.all(mappings.map((mapping) => listen(daemon, task, mapping)));
       } catch (error) {
         program.error(`natswarm: ${userMessage(error)}`);
       }
     });
 }
 
-interface Way {
+interface PortMapping {
   readonly address: string;
   readonly port: number;
   readonly taskPort: number;
 }
 
 /** Parses `[ADDRESS:]PORT[:TASKPORT]`. Throws if the argument is invalid. */
-export function wayFrom(word: string): Way {
+export function parsePortMapping(word: string): PortMapping {
   const [, address = '127.0.0.1', port = '', taskPort = port] =
     /^(?:(\d+\.\d+\.\d+\.\d+|\[[\da-f:]+\]):)?(\d+)(?::(\d+))?$/i.exec(word) ?? [];
   const isPort = (number: string): boolean => Number(number) >= 1 && Number(number) <= 65_535;
@@ -49,7 +49,7 @@ const pathOf = (task: string): string => `/natswarm/forward/${encodeURIComponent
 
 /** Rejects if there is no such task, or if it does not run. */
 async function requireTask(daemon: DaemonHost, task: string): Promise<void> {
-  const { status, body } = await askHost(daemon, { method: 'POST', path: pathOf(task) });
+  const { status, body } = await requestHost(daemon, { method: 'POST', path: pathOf(task) });
   // a request without an upgrade only checks the task
   if (status !== 400) throw new Error(messageIn(body));
 }
@@ -58,7 +58,7 @@ async function requireTask(daemon: DaemonHost, task: string): Promise<void> {
 async function listen(
   daemon: DaemonHost,
   task: string,
-  { address, port, taskPort }: Way,
+  { address, port, taskPort }: PortMapping,
 ): Promise<void> {
   const server = createServer({ allowHalfOpen: true }, (client) => {
     connectTask(daemon, task, taskPort).then(

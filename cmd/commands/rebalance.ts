@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { operationsAt } from '../../client/client.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 interface Options {
   readonly host?: string;
@@ -23,7 +23,7 @@ Moves only tasks for which a better node is available, following each service’
 update policy. Services with an update in progress are skipped.`,
     )
     .action((services: string[], options: Options) =>
-      reporting(() => rebalance(services, options)),
+      runAndExit(() => rebalance(services, options)),
     );
 }
 

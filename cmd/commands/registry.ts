@@ -5,7 +5,7 @@ import { daemonCommand } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { readPassword } from '../../client/confirm.ts';
 import { formatOption } from '../docker-compat.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 interface Options {
   readonly host?: string;
@@ -25,7 +25,7 @@ export function addRegistryCommands(program: Command): void {
     .requiredOption('-u, --username <NAME>', 'username')
     .option('--password-stdin', 'read the password or token from standard input')
     .action((id: string, { host, username, passwordStdin }: Options) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const password = passwordStdin
           ? (await text(process.stdin)).replace(/\r?\n$/, '')
           : await promptPassword();
@@ -38,7 +38,7 @@ export function addRegistryCommands(program: Command): void {
   daemonCommand(registry, 'ls', 'list the registries that have a credential')
     .addOption(formatOption())
     .action(({ host, format }: Options) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const all = await operationsAt(host)('registry.list', {});
         const rows = all.map(({ ID, Username, UpdatedAt }) => [
           ID,
@@ -53,7 +53,7 @@ export function addRegistryCommands(program: Command): void {
   daemonCommand(registry, 'logout', 'remove the credential for a registry')
     .argument(...server)
     .action((id: string, { host }: Options) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const { ID } = await operationsAt(host)('registry.logout', { id });
         return `Removed the credential for ${ID}.`;
       }),

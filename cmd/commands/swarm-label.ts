@@ -3,10 +3,10 @@ import { Client } from '../../client/client.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import type { ApiCluster } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
-import { meant } from '../../domain/common/nearest.ts';
+import { suggestionOrChoices } from '../../domain/common/nearest.ts';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { formatOption } from '../docker-compat.ts';
 
 interface LabelOptions {
@@ -25,7 +25,7 @@ export function addSwarmLabelCommand(swarm: Command): void {
     .option(...hostFlag)
     .option('--rm <KEY>', 'remove a label (repeatable)', repeatable)
     .addOption(formatOption())
-    .action((labels: string[], options: LabelOptions) => reporting(() => label(labels, options)));
+    .action((labels: string[], options: LabelOptions) => runAndExit(() => label(labels, options)));
 }
 
 async function label(
@@ -41,7 +41,7 @@ async function label(
     const Labels = changedLabels(before, set, rm);
     const path = `/swarm/update?version=${swarm.Version.Index}`;
     try {
-      await client.ask('POST', path, { ...swarm.Spec, Labels });
+      await client.sendRequest('POST', path, { ...swarm.Spec, Labels });
       return render(Labels);
     } catch (error) {
       if (!hasReason(error, 'out-of-sequence') || tries === triesMax) throw error;
@@ -64,7 +64,9 @@ export function changedLabels(
   const changed = new Map(Object.entries(labels));
   for (const key of removed)
     if (!changed.delete(key))
-      throw new Error(`the swarm has no label "${key}"${meant(key, Object.keys(labels))}`);
+      throw new Error(
+        `the swarm has no label "${key}"${suggestionOrChoices(key, Object.keys(labels))}`,
+      );
   for (const text of set) {
     const [, key = '', value = ''] = /^([^=]*)=?(.*)/s.exec(text) ?? [];
     if (key.trim() === '') throw new Error(`expected KEY=VALUE, got "${text}"`);

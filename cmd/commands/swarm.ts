@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { Client } from '../../client/client.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { addSwarmLabelCommand } from './swarm-label.ts';
 
 interface EncryptOptions {
@@ -14,7 +14,7 @@ export function addSwarmCommands(program: Command): void {
   daemonCommand(swarm, 'encrypt', 'encrypt all overlay traffic between nodes with WireGuard')
     .option('--off', 'encrypt only networks with the option "encrypted" again')
     .action(({ host, off = false }: EncryptOptions) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const { switchEncryption } = await import('../../workflows/node/encryption.ts');
         return switchEncryption((await Client.at(host)).call, off);
       }),

@@ -3,7 +3,7 @@ import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { getJsonOfAnyVersion } from '../../client/client.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 interface TreeOptions {
   readonly host?: string;
@@ -27,7 +27,7 @@ FOR is the time in the current state, RESTARTS counts restarts since the daemon
 started, and MAILBOX is the number of queued messages. Other nodes report up to
 1,000 actors, failed ones first, and must respond within 3 s.`,
     )
-    .action((options: TreeOptions) => reporting(() => tree(options)));
+    .action((options: TreeOptions) => runAndExit(() => tree(options)));
 }
 
 async function tree({ host, cluster, node, json }: TreeOptions): Promise<string> {

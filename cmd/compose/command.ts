@@ -2,8 +2,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { reporting } from '../reporting.ts';
-import { limitIn } from '../time-flag.ts';
+import { runAndExit } from '../reporting.ts';
+import { parseTimeoutMs } from '../time-flag.ts';
 import type { DeployOptions } from './deploy.ts';
 import { pruneOption, resolveImageOption } from './options.ts';
 
@@ -39,7 +39,7 @@ export function addDeployCommand(program: Command): void {
     .option('-d, --detach', 'exit without waiting for services to converge')
     .addOption(
       new Option('--timeout <DURATION>', 'maximum time to wait for services to converge')
-        .argParser(limitIn)
+        .argParser(parseTimeoutMs)
         .default(waitMs, '10m'),
     )
     .option('--rollback-on-failure', 'roll back the whole stack if the deploy fails')
@@ -55,7 +55,7 @@ export function addDeployCommand(program: Command): void {
       '\nRequires Docker Compose and the docker CLI.\nExit code: 0 if all services are running, otherwise 1; also 1 if a registry outage may have hidden a new build. --dry-run uses the exit codes of natswarm plan.',
     )
     .action((stack: string | undefined, options: DeployOptions) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const file = [...(options.file ?? []), ...(options.composeFile ?? [])];
         return (await import('./deploy.ts')).deploy(stack, { ...options, file });
       }),

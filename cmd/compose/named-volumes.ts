@@ -1,6 +1,6 @@
 import type { DaemonHost } from '../../client/host.ts';
 import { userMessage } from '../../client/user-message.ts';
-import { type ComposeProject, withoutUsualNames } from '../../compose/translate/stack-file.ts';
+import { type ComposeProject, withoutDefaultNames } from '../../compose/translate/stack-file.ts';
 import type { Submission } from '../../compose/submit/submission.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
@@ -16,7 +16,7 @@ export async function checkNamedVolumes(
   deployed: readonly ApiService[],
   submission: () => Promise<Submission>,
 ): Promise<void> {
-  const { services = {}, volumes = {} } = withoutUsualNames(project);
+  const { services = {}, volumes = {} } = withoutDefaultNames(project);
   const written = deployed
     .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
     .flatMap(({ Source = '', ReadOnly }) => (ReadOnly ? [] : Source));

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meant } from '../../domain/common/nearest.ts';
+import { suggestionOrChoices } from '../../domain/common/nearest.ts';
 
-const ways = ['always', 'changed', 'never'];
+const resolveModes = ['always', 'changed', 'never'];
 
 export const pruneOption = (): Option =>
   new Option('--prune', 'remove services that are no longer defined');
@@ -12,7 +12,9 @@ export const resolveImageOption = (): Option =>
   )
     .default('always')
     .argParser((text) => {
-      const way = text.trim().toLowerCase();
-      if (ways.includes(way)) return way;
-      throw new InvalidArgumentError(`unknown choice "${text}"${meant(text, ways)}`);
+      const mode = text.trim().toLowerCase();
+      if (resolveModes.includes(mode)) return mode;
+      throw new InvalidArgumentError(
+        `unknown choice "${text}"${suggestionOrChoices(text, resolveModes)}`,
+      );
     });

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { port, refused, repeatable } from '../../daemon/option-values.ts';
-import type { DashboardFlags, PagePlace } from './run.ts';
+import type { DashboardFlags, ListenAddress } from './run.ts';
 import { userMessage } from '../../client/user-message.ts';
 
 /** Default address; another port is used if it is taken. */
-const usual: PagePlace = { address: '127.0.0.1', port: 7950 };
+const defaultAddress: ListenAddress = { address: '127.0.0.1', port: 7950 };
 
 export function addDashboardCommand(program: Command): void {
   program
@@ -13,11 +13,15 @@ export function addDashboardCommand(program: Command): void {
     .description('open the web dashboard (manager only)')
     .option('--write', 'allow changes to services and nodes (default: read-only)')
     .option('--no-logs', 'hide logs and error messages, which may contain secrets')
-    .option('--port <PORT>', `port to listen on (default: ${usual.port}, or a free one)`, port)
+    .option(
+      '--port <PORT>',
+      `port to listen on (default: ${defaultAddress.port}, or a free one)`,
+      port,
+    )
     .option(
       '--listen <ADDRESS:PORT>',
       'address to listen on; non-loopback addresses require --tls-dir',
-      place,
+      parseListenAddress,
     )
     .option(
       '--tls-dir <DIR>',
@@ -38,14 +42,14 @@ export function addDashboardCommand(program: Command): void {
     .action(async (options: DashboardFlags) => {
       try {
         const { runDashboard } = await import('./run.ts');
-        await runDashboard(options, usual);
+        await runDashboard(options, defaultAddress);
       } catch (error) {
         program.error(`natswarm: ${userMessage(error)}`);
       }
     });
 }
 
-function place(text: string): PagePlace {
+function parseListenAddress(text: string): ListenAddress {
   const [, address, number] = /^(\[.+\]|[^:]+):(\d{1,5})$/.exec(text) ?? [];
   if (address === undefined || number === undefined) throw refused('ADDRESS:PORT', text);
   return { address: address.replace(/[[\]]/g, ''), port: port(number) };

@@ -6,7 +6,7 @@ import { type AddressInfo, isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { readText } from '../../daemon/read-text.ts';
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { actorLog, createLogger } from '../../daemon/log.ts';
 import { DashboardSource } from '../../client/dashboard-source.ts';
 import { readPageFiles } from '../../dashboard/server/page-files.ts';
@@ -18,12 +18,12 @@ export interface DashboardFlags {
   readonly write?: true;
   readonly logs: boolean;
   readonly port?: number;
-  readonly listen?: PagePlace;
+  readonly listen?: ListenAddress;
   readonly name: readonly string[];
   readonly tlsDir?: string;
   readonly tokenFile?: string;
 }
-export interface PagePlace {
+export interface ListenAddress {
   readonly address: string;
   readonly port: number;
 }
@@ -35,14 +35,17 @@ const pageDir = fileURLToPath(new URL('../page', import.meta.url));
  * Runs `natswarm dashboard`: starts the web server and prints its URL.
  * @param defaultAddress Where to listen without `--port` or `--listen`. Another port is used if this one is taken.
  */
-export async function runDashboard(options: DashboardFlags, usual: PagePlace): Promise<void> {
+export async function runDashboard(
+  options: DashboardFlags,
+  defaultAddress: ListenAddress,
+): Promise<void> {
   const { host, write, logs, name, tlsDir, tokenFile, listen } = options;
-  if (listen !== undefined && !isOwn(listen.address) && tlsDir === undefined)
+  if (listen !== undefined && !isLoopback(listen.address) && tlsDir === undefined)
     throw new Error(
       `${listen.address} is reachable from other machines, so the dashboard requires TLS; use --tls-dir`,
     );
   const tls = tlsDir === undefined ? undefined : readTls(tlsDir);
-  const token = tokenFile === undefined ? newToken() : keptToken(tokenFile);
+  const token = tokenFile === undefined ? newToken() : readOrCreateToken(tokenFile);
   const server = createDashboard({
     daemon: new DashboardSource(await findHost(host)),
     files: readPageFiles(pageDir),
@@ -57,7 +60,7 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
     ...(tls && { tls }),
     log: actorLog(createLogger('warn'), { actor: 'dashboard' }),
   });
-  await start(server, options, usual);
+  await start(server, options, defaultAddress);
   const at = server.address() as AddressInfo;
   const address = `${tls ? 'https' : 'http'}://${hostIn(at.address)}:${at.port}/#token=${token}`;
   process.stdout.write(`${address}\nThe dashboard is running. Press Ctrl+C to stop it.\n`);
@@ -66,14 +69,14 @@ export async function runDashboard(options: DashboardFlags, usual: PagePlace): P
   else openBrowser(address);
 }
 
-const isOwn = (address: string): boolean =>
+const isLoopback = (address: string): boolean =>
   address === 'localhost' || address === '::1' || (isIPv4(address) && address.startsWith('127.'));
 
 const hostIn = (address: string): string => (address.includes(':') ? `[${address}]` : address);
 
 const newToken = (): string => randomBytes(24).toString('base64url');
 
-function keptToken(file: string): string {
+function readOrCreateToken(file: string): string {
   if (!existsSync(file)) writeFileSync(file, `${newToken()}\n`, { mode: 0o600, flag: 'wx' });
   const token = readText(file).trim();
   if (/^[\w-]{32,}$/.test(token)) return token;
@@ -95,21 +98,24 @@ const namesIn = (cert: string): readonly string[] =>
 /** Starts listening. Rejects if an explicitly requested port is taken; if the default port is, a free one is used. */
 async function start(
   server: Server,
-  { listen, port: asked }: DashboardFlags,
-  usual: PagePlace,
+  { listen, port: requestedPort }: DashboardFlags,
+  defaultAddress: ListenAddress,
 ): Promise<void> {
-  const tryAt = async ({ address, port: number }: PagePlace): Promise<void> => {
+  const tryAt = async ({ address, port: number }: ListenAddress): Promise<void> => {
     server.listen(number, address);
     await once(server, 'listening');
   };
-  const wanted = listen ?? { ...usual, ...(asked !== undefined && { port: asked }) };
+  const wanted = listen ?? {
+    ...defaultAddress,
+    ...(requestedPort !== undefined && { port: requestedPort }),
+  };
   try {
     await tryAt(wanted);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error;
-    if (listen !== undefined || asked !== undefined)
+    if (listen !== undefined || requestedPort !== undefined)
       throw new Error(`port ${wanted.port} is in use; choose another one`);
-    await tryAt({ ...usual, port: 0 });
+    await tryAt({ ...defaultAddress, port: 0 });
   }
 }
 

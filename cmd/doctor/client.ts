@@ -7,11 +7,11 @@ import { errorText } from '../../domain/common/errors.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { parseJson } from '../../lib/parse-json.ts';
 import { Swarm } from '../../sdk/mod.ts';
-import { portFinding } from './others.ts';
+import { portFinding } from './other-nodes.ts';
 
-const renew = 'on a manager: natswarm client renew DIR, or create another one';
-const patienceMs = 5_000;
-const soonMs = 7 * 24 * 3_600_000;
+const renewAdvice = 'on a manager: natswarm client renew DIR, or create another one';
+const timeoutMs = 5_000;
+const expiryWarningMs = 7 * 24 * 3_600_000;
 
 interface Files extends BusTls {
   readonly id: string;
@@ -29,21 +29,30 @@ export async function clientFindings(dir: string): Promise<readonly Finding[]> {
     const todo = 'specify the directory written by natswarm client create';
     return [{ id: 'client-files', of: 'files', verdict: 'bad', said: errorText(error), todo }];
   }
-  const ways = await Promise.all(files.servers.map((server) => managerFindings(server, files)));
+  const byManager = await Promise.all(
+    files.servers.map((server) => managerFindings(server, files)),
+  );
   const certificate = certificateFinding(files, Date.now());
-  const isIn = ways.some((way) => way.every(({ verdict }) => verdict === 'ok'));
-  if (!isIn) return [certificate, ...ways.flat()];
+  const canConnect = byManager.some((findings) =>
+    findings.every(({ verdict }) => verdict === 'ok'),
+  );
+  if (!canConnect) return [certificate, ...byManager.flat()];
   // One reachable manager is enough, so failures at the others are only warnings.
-  const others = ways
+  const others = byManager
     .flat()
     .map((one): Finding => (one.verdict === 'bad' ? { ...one, verdict: 'warning' } : one));
-  return [certificate, ...others, await rightsFinding(dir)];
+  return [certificate, ...others, await permissionsFinding(dir)];
 }
 
 /** Checks the client's certificate locally, because managers report every problem with it only as "Authorization Violation". */
 function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
   const check = { id: 'client-certificate', of: 'certificate' };
-  const bad = (said: string, todo = renew): Finding => ({ ...check, verdict: 'bad', said, todo });
+  const bad = (said: string, todo = renewAdvice): Finding => ({
+    ...check,
+    verdict: 'bad',
+    said,
+    todo,
+  });
   try {
     const certificate = new X509Certificate(cert);
     const end = Date.parse(certificate.validTo);
@@ -55,8 +64,8 @@ function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
     if (!roots.some((root) => certificate.verify(new X509Certificate(root).publicKey)))
       return bad('was not issued by the cluster whose root is in ca.pem');
     const said = `valid until ${certificate.validTo}`;
-    return end - now < soonMs
-      ? { ...check, verdict: 'warning', said, todo: renew }
+    return end - now < expiryWarningMs
+      ? { ...check, verdict: 'warning', said, todo: renewAdvice }
       : { ...check, verdict: 'ok', said };
   } catch (error) {
     return bad(errorText(error));
@@ -65,8 +74,8 @@ function certificateFinding({ cert, key, ca }: Files, now: number): Finding {
 
 async function managerFindings(server: string, files: Files): Promise<readonly Finding[]> {
   const host = server.slice(0, server.lastIndexOf(':'));
-  const way = await portFinding('bus-port', host, server, 'the bus of a manager');
-  if (way.verdict !== 'ok') return [way];
+  const reachability = await portFinding('bus-port', host, server, 'the bus of a manager');
+  if (reachability.verdict !== 'ok') return [reachability];
   const { id, cert, key, ca } = files;
   const tls = { cert, key, ca, servername: 'swarm-manager' };
   const check = { id: 'client-login', of: `manager ${server}` };
@@ -76,20 +85,20 @@ async function managerFindings(server: string, files: Files): Promise<readonly F
       tls,
       inboxPrefix: `_INBOX_${id}`,
       reconnect: false,
-      timeout: patienceMs,
+      timeout: timeoutMs,
     });
     await connection.close();
-    return [way, { ...check, verdict: 'ok', said: 'accepts the client' }];
+    return [reachability, { ...check, verdict: 'ok', said: 'accepts the client' }];
   } catch (error) {
     const said = errorText(error);
     const todo = said.includes('uthorization')
       ? 'on a manager: natswarm client ls shows the accepted clients. If this one is listed, run: natswarm client renew DIR'
       : 'if the root CA has been rotated (docker swarm ca --rotate), run on a manager: natswarm client renew DIR; otherwise check that ca.pem belongs to this cluster and that no proxy intercepts the connection';
-    return [way, { ...check, verdict: 'bad', said, todo }];
+    return [reachability, { ...check, verdict: 'bad', said, todo }];
   }
 }
 
-async function rightsFinding(dir: string): Promise<Finding> {
+async function permissionsFinding(dir: string): Promise<Finding> {
   const check = { id: 'client-permissions', of: 'rights' };
   const swarm = await Swarm.connect(dir);
   try {

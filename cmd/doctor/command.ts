@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { daemonCommand, type DaemonHost, hostFrom } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import type { DoctorOptions } from './examine.ts';
 import { examineRemote } from './remote.ts';
 
@@ -24,7 +24,7 @@ export function addDoctorCommand(program: Command): void {
     .option('--run-dir <DIR>', 'daemon runtime directory', '/run/natswarm')
     .option('--json', 'print the findings as JSON')
     .action((options: DoctorOptions) =>
-      reporting(async () => {
+      runAndExit(async () => {
         const host = hostOf(options);
         if (host !== undefined && isSsh(host.url)) return examineRemote(host, options);
         return (await import('./examine.ts')).examine(options);

@@ -1,4 +1,4 @@
-import { roomOf } from '../../domain/common/disk-room.ts';
+import { freeSpaceLevelOf } from '../../domain/common/disk-space.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { aborted, timeoutSignal } from '../../lib/clock.ts';
 import { ifMissing } from '../../lib/missing.ts';
@@ -9,7 +9,7 @@ type Result = Pick<Finding, 'verdict' | 'said' | 'todo'>;
 
 /** The limit in docs/requirements.md. */
 const fsyncMsMax = 50;
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 const slowToDo = `managers need at most ${fsyncMsMax} ms, or commands and elections are slow: reduce the load on this disk, or use a faster one`;
 
 /** Checks that the state directory has space and accepts writes. Their latency does not matter on a worker. */
@@ -19,12 +19,12 @@ export async function diskFinding(stateDir: string, isWorker: boolean): Promise<
   if (space === undefined)
     return { ...check, verdict: 'unknown', said: `${stateDir} does not exist` };
   const available = `${Math.round(space.free / 2 ** 20)} MiB available for ${stateDir}`;
-  const room = roomOf(space, 'enough');
+  const spaceLevel = freeSpaceLevelOf(space, 'enough');
   const todo = 'free up disk space: as it runs out, a manager rejects status reports and commands';
-  if (room === 'none') return { ...check, verdict: 'bad', said: available, todo };
+  if (spaceLevel === 'none') return { ...check, verdict: 'bad', said: available, todo };
   const write = await timedWrite(stateDir, isWorker).catch(failedWrite);
   const said = `${available}; ${write.said}`;
-  return room === 'low' && write.verdict !== 'bad'
+  return spaceLevel === 'low' && write.verdict !== 'bad'
     ? { ...check, verdict: 'warning', said, todo }
     : { ...check, ...write, said };
 }
@@ -33,9 +33,9 @@ export async function diskFinding(stateDir: string, isWorker: boolean): Promise<
 async function timedWrite(dir: string, isWorker: boolean): Promise<Result> {
   const times: number[] = [];
   while (times.length < 3) {
-    const ms = await Promise.race([probeWrite(dir), aborted(timeoutSignal(patienceMs))]);
+    const ms = await Promise.race([probeWrite(dir), aborted(timeoutSignal(timeoutMs))]);
     if (ms === undefined) {
-      const said = `a write with fsync takes over ${patienceMs} ms`;
+      const said = `a write with fsync takes over ${timeoutMs} ms`;
       return { verdict: 'warning', said, todo: slowToDo };
     }
     times.push(Math.ceil(ms));

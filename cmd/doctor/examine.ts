@@ -5,14 +5,14 @@ import type { ApiInfo } from '../../api/view/info.ts';
 import { getJsonOfAnyVersion } from '../../client/client.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { reasonByText } from '../../domain/common/fault-reasons.ts';
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { addDaemonOptions, type Config, readConfig } from '../../daemon/config.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { skewChecks } from './clocks.ts';
 import { engineSettingFindings } from './engine-settings.ts';
 import { renderFindings, unchecked } from './finding.ts';
 import { machineFindings } from './machine.ts';
-import { managerChecks, networkChecks } from './others.ts';
+import { managerChecks, networkChecks } from './other-nodes.ts';
 import { type PeerChecks, peerFindings } from './peers.ts';
 import { programFindings } from './programs.ts';
 import { removalFinding } from './removal.ts';
@@ -32,14 +32,14 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   process.env['PATH'] += ':/usr/local/sbin:/usr/sbin:/sbin';
   const findings: Finding[] = [];
   const info = await getJsonOfAnyVersion<ApiInfo>(host, '/info').catch((error: unknown) => {
-    findings.push(away(errorText(error)));
+    findings.push(unreachableFinding(errorText(error)));
   });
   const tablesDir = join(runDir, 'network', 'tables');
   if (info !== undefined) {
-    const ofEngine = await engineSettingFindings(host, info, tablesDir).catch((error: unknown) => [
-      unchecked('engine-settings', 'engine settings')(error),
-    ]);
-    findings.push(...daemonFindings(info), ...ofEngine);
+    const engineFindings = await engineSettingFindings(host, info, tablesDir).catch(
+      (error: unknown) => [unchecked('engine-settings', 'engine settings')(error)],
+    );
+    findings.push(...daemonFindings(info), ...engineFindings);
   }
   const peers: PeerChecks[] = [];
   if (info?.Swarm.ControlAvailable === true) {
@@ -61,7 +61,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   );
   const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
   const managers = (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));
-  const [removal, ofManagers, networks] = await Promise.all([
+  const [removal, managerResults, networks] = await Promise.all([
     removalFinding(
       host,
       stateDir,
@@ -73,7 +73,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
       peers: [],
     })),
   ]);
-  peers.push(...ofManagers, ...networks.peers);
+  peers.push(...managerResults, ...networks.peers);
   // the other nodes drop the traffic of a removed node, which would look like a firewall
   findings.push(...networks.findings, ...(removal ? [removal] : peerFindings(peers)));
   if (findings.some(({ verdict }) => verdict === 'bad')) process.exitCode = 1;
@@ -84,7 +84,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
 const daemonSettings = (): Config =>
   readConfig(addDaemonOptions(new Command()).parse([], { from: 'user' }));
 
-const away = (said: string): Finding => ({
+const unreachableFinding = (said: string): Finding => ({
   id: 'daemon',
   of: 'daemon',
   verdict: 'bad',
@@ -102,17 +102,17 @@ function daemonFindings({
   LiveRestoreEnabled,
   Swarm,
 }: ApiInfo): readonly Finding[] {
-  const { LocalNodeState: state, Error: complaint, NetworkError: said } = Swarm;
+  const { LocalNodeState: state, Error: swarmError, NetworkError: said } = Swarm;
   const engine = `Docker Engine ${ServerVersion}`;
   return [
-    complaint === ''
+    swarmError === ''
       ? { id: 'daemon', of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
       : {
           id: 'daemon',
           of: 'daemon',
           verdict: 'bad',
-          said: complaint,
-          ...(reasonByText(complaint) === 'no-leader' && { todo: leaderlessToDo }),
+          said: swarmError,
+          ...(reasonByText(swarmError) === 'no-leader' && { todo: leaderlessToDo }),
         },
     LiveRestoreEnabled === true
       ? { id: 'engine', of: 'engine', verdict: 'ok', said: engine }

@@ -24,7 +24,7 @@ const marks: Readonly<Record<FindingLevel, string>> = {
 };
 
 /** Renders a line for each finding, with its remedy below it, and a summary. `subject` completes "No problem found for …". */
-export function renderFindings(findings: readonly Finding[], whose = 'this node'): string {
+export function renderFindings(findings: readonly Finding[], subject = 'this node'): string {
   const width = Math.max(0, ...findings.map(({ of }) => of.length));
   const lines = findings.flatMap(({ of, verdict, said, todo }) => [
     `${marks[verdict]}  ${of.padEnd(width)}  ${said}`,
@@ -34,7 +34,7 @@ export function renderFindings(findings: readonly Finding[], whose = 'this node'
     findings.filter(({ verdict }) => verdict === level).length;
   const [bad, warnings, unknown] = [countOf('bad'), countOf('warning'), countOf('unknown')];
   const sum =
-    bad === 0 ? `No problem found for ${whose}.` : `${bad} of ${findings.length} checks failed.`;
+    bad === 0 ? `No problem found for ${subject}.` : `${bad} of ${findings.length} checks failed.`;
   const reminder = warnings === 0 ? '' : ` See ${counted(warnings, 'warning')} above.`;
   const hint = process.getuid?.() === 0 ? '' : ' Most checks need root.';
   const rest = unknown === 0 ? '' : ` ${unknown} could not be checked.${hint}`;

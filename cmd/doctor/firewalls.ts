@@ -17,11 +17,11 @@ export async function firewallFindings(
   devices: readonly string[],
 ): Promise<readonly Finding[]> {
   const gates = (await new HostFirewall(run).gates(names)).filter((gate) => gate.dropsByDefault);
-  const ofTunnel = devices.includes(names.tunnel) ? gates.filter(blocksTunnel) : [];
+  const tunnelBlockers = devices.includes(names.tunnel) ? gates.filter(blocksTunnel) : [];
   const closed = gates.filter(blocksClients);
   const hasPorts = closed.length > 0 && (await publishesPorts(run));
   return [
-    ...(ofTunnel.length > 0 ? ofTunnel.map(tunnelFinding) : [outboundFinding(gates)]),
+    ...(tunnelBlockers.length > 0 ? tunnelBlockers.map(tunnelFinding) : [outboundFinding(gates)]),
     ...closed.map((gate) => clientsFinding(gate, hasPorts)),
   ];
 }
@@ -96,10 +96,10 @@ const mayAdmitClients = (rule: string): boolean =>
 /** Reports whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
 async function publishesPorts(run: RunProgram): Promise<boolean> {
   const table = await run(['nft', 'list', 'table', 'ip', 'natswarm']).catch(ifNoRules);
-  const ofPorts = /^(?:set published_by_engine|map (?:tcp|udp|sctp)_(?:services|at_\w+)) /;
+  const portBlockPattern = /^(?:set published_by_engine|map (?:tcp|udp|sctp)_(?:services|at_\w+)) /;
   return table
     .split(/\n\t(?=\w)/)
-    .filter((block) => ofPorts.test(block))
+    .filter((block) => portBlockPattern.test(block))
     .flatMap((block) => block.split('elements = {')[1]?.split(',') ?? [])
     .some((element) => !element.trim().startsWith('127.'));
 }

@@ -1,7 +1,7 @@
 import { readdir } from 'node:fs/promises';
 import type { Finding } from '../../domain/model/finding.ts';
 import { endText } from '../../domain/monitoring/problems/cluster.ts';
-import { certificateTimes } from '../../daemon/node-figures.ts';
+import { certificateTimes } from '../../daemon/node-metrics.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import { diskFinding } from './disk.ts';
@@ -17,13 +17,13 @@ export const machineFindings = async (
   ...(await readdir(stateDir)
     .catch(ifMissing([]))
     .then(
-      () => certificate(stateDir, Date.now()),
+      () => certificateFindings(stateDir, Date.now()),
       (error: unknown) => [unchecked('certificate', 'certificate')(error)],
     )),
 ];
 
 /** Checks that the node's certificate is being renewed in time. Returns no finding outside a swarm. */
-export function certificate(stateDir: string, now: number): readonly Finding[] {
+export function certificateFindings(stateDir: string, now: number): readonly Finding[] {
   const times = certificateTimes(new NodeFiles(stateDir));
   if (times === undefined) return [];
   const { endsAt, renewBy } = times;

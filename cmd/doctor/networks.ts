@@ -17,49 +17,53 @@ import { unchecked } from './finding.ts';
 import { firewallFindings } from './firewalls.ts';
 
 /** A command prefix that runs a probe in a temporary network namespace, so that it leaves nothing behind. */
-const apart = ['unshare', '--net'] as const;
+const inNewNamespace = ['unshare', '--net'] as const;
 const names = new DeviceNames('ns');
 const vxlan = 'link add probe type vxlan id 1 dstport 4789 nolearning proxy\n';
 
 /** Probes this machine for the kernel features and programs that the swarm's networks need. */
 export const networksFindings = (stateDir: string): Promise<readonly Finding[]> =>
   Promise.all([
-    tried({ id: 'overlay-networks', of: 'overlay networks' }, async () => {
-      await run([...apart, 'ip', '-batch', '-'], vxlan);
+    probeFinding({ id: 'overlay-networks', of: 'overlay networks' }, async () => {
+      await run([...inNewNamespace, 'ip', '-batch', '-'], vxlan);
       return `the kernel supports VXLAN, with ${await versionOf('ip', '-Version')}`;
     }),
-    tried({ id: 'virtual-ips', of: 'virtual IPs and ports' }, async () => {
-      await run([...apart, 'nft', '-f', '-'], exampleRules(false));
+    probeFinding({ id: 'virtual-ips', of: 'virtual IPs and ports' }, async () => {
+      await run([...inNewNamespace, 'nft', '-f', '-'], exampleRules(false));
       return `${await versionOf('nft', '--version')} and the kernel accept natswarm’s rules`;
     }),
-    tried(
+    probeFinding(
       { id: 'ipv6-networks', of: 'IPv6 networks' },
       async () => {
-        await run([...apart, 'nft', '-f', '-'], exampleRules(true));
+        await run([...inNewNamespace, 'nft', '-f', '-'], exampleRules(true));
         return 'the kernel accepts natswarm’s rules for them';
       },
       'warning',
     ),
-    tried({ id: 'client-source-ips', of: 'client source IPs' }, keepsClients, 'warning'),
-    tried({ id: 'bridge-filtering', of: 'bridge filtering' }, async () => {
+    probeFinding(
+      { id: 'client-source-ips', of: 'client source IPs' },
+      probeSourceIpSupport,
+      'warning',
+    ),
+    probeFinding({ id: 'bridge-filtering', of: 'bridge filtering' }, async () => {
       const file = '/proc/sys/net/bridge/bridge-nf-call-iptables';
       await readFile(file).catch(() => run(['modprobe', 'br_netfilter']));
       return 'the kernel has br_netfilter';
     }),
-    tried({ id: 'connection-cleanup', of: 'connections to lost tasks' }, async () => {
+    probeFinding({ id: 'connection-cleanup', of: 'connections to lost tasks' }, async () => {
       return `${await versionOf('conntrack', '--version')} closes them`;
     }),
-    forwarding(),
-    engineRules().catch(unchecked('docker-firewall', 'Docker firewall rules')),
+    forwardingFinding(),
+    engineRulesFinding().catch(unchecked('docker-firewall', 'Docker firewall rules')),
     firewallFindings(run, Object.keys(networkInterfaces())).catch(
       unchecked('other-firewalls', 'other firewalls'),
     ),
-    encryption(),
-    nameServers(),
-    ownAddress(stateDir).catch(unchecked('node-address', 'node address')),
+    encryptionFinding(),
+    nameServersFinding(),
+    ownAddressFinding(stateDir).catch(unchecked('node-address', 'node address')),
   ]).then((findings) => findings.flat());
 
-async function tried(
+async function probeFinding(
   check: Check,
   probe: () => Promise<string>,
   verdict: 'bad' | 'warning' = 'bad',
@@ -107,9 +111,9 @@ function exampleRules(hasIpv6: boolean): string {
   return `${loadText(shape)}\n${changeText(shape, new Map(elements), new Set())}`;
 }
 
-async function keepsClients(): Promise<string> {
+async function probeSourceIpSupport(): Promise<string> {
   try {
-    await run([...apart, 'nft', 'add', 'table', 'bridge', 'probe']);
+    await run([...inNewNamespace, 'nft', 'add', 'table', 'bridge', 'probe']);
     return 'preserved: the kernel supports nftables on bridges';
   } catch (error) {
     throw new Error(`tasks see a node’s address instead of the client’s: ${errorText(error)}`, {
@@ -118,7 +122,7 @@ async function keepsClients(): Promise<string> {
   }
 }
 
-async function forwarding(): Promise<Finding> {
+async function forwardingFinding(): Promise<Finding> {
   const check = { id: 'ip-forwarding', of: 'forwarding' };
   const value = await readFile('/proc/sys/net/ipv4/ip_forward', 'utf8');
   if (value.trim() === '1') return { ...check, verdict: 'ok', said: 'net.ipv4.ip_forward is 1' };
@@ -129,7 +133,7 @@ async function forwarding(): Promise<Finding> {
 }
 
 /** Checks that Docker's firewall rules exist. An engine with iptables creates them at startup, and does not notice their removal. */
-async function engineRules(): Promise<Finding> {
+async function engineRulesFinding(): Promise<Finding> {
   const check = { id: 'docker-firewall', of: 'Docker firewall rules' };
   const lists = [
     ['iptables', '--wait', '-S', 'FORWARD'],
@@ -158,11 +162,13 @@ function usesKernelWireguard(): Promise<boolean> {
       ? run(['ip', '-details', 'link', 'show', 'dev', names.tunnel]).then((shown) =>
           shown.includes(' wireguard '),
         )
-      : run([...apart, 'ip', 'link', 'add', 'dev', 'probe', 'type', 'wireguard']).then(() => true);
+      : run([...inNewNamespace, 'ip', 'link', 'add', 'dev', 'probe', 'type', 'wireguard']).then(
+          () => true,
+        );
   return found.catch(() => false);
 }
 
-async function encryption(): Promise<Finding> {
+async function encryptionFinding(): Promise<Finding> {
   const check = { id: 'encrypted-networks', of: 'encrypted networks' };
   const tunnel = new Tunnel({ device: 'none', port: 0, linkMtu: 0, run });
   const obstacle = await tunnel.obstacle();
@@ -183,7 +189,7 @@ async function encryption(): Promise<Finding> {
   };
 }
 
-async function nameServers(): Promise<Finding> {
+async function nameServersFinding(): Promise<Finding> {
   const check = { id: 'external-dns', of: 'external DNS' };
   const servers = nameserversIn(await readFile('/etc/resolv.conf', 'utf8').catch(() => ''));
   if (servers.length > 0)
@@ -194,7 +200,7 @@ async function nameServers(): Promise<Finding> {
   return { ...check, verdict: 'warning', said, todo };
 }
 
-async function ownAddress(stateDir: string): Promise<Finding> {
+async function ownAddressFinding(stateDir: string): Promise<Finding> {
   const check = { id: 'node-address', of: 'node address' };
   const text = await readFile(join(stateDir, 'node.json'), 'utf8').catch(ifMissing(undefined));
   if (text === undefined) return { ...check, verdict: 'ok', said: 'none yet: not in a swarm' };

@@ -28,18 +28,18 @@ export async function programFindings(
   isWorker: boolean,
 ): Promise<readonly Finding[]> {
   const of = requirements;
-  const saidBy = (...command: [string, ...string[]]): Promise<string | undefined> =>
+  const outputOf = (...command: [string, ...string[]]): Promise<string | undefined> =>
     run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
-  const server = natsServerFinding(await saidBy(natsServer, '--version'));
+  const server = natsServerFinding(await outputOf(natsServer, '--version'));
   return [
     programFinding(of.node, process.version),
-    programFinding(of.engine, engine ?? (await saidBy('dockerd', '--version'))),
+    programFinding(of.engine, engine ?? (await outputOf('dockerd', '--version'))),
     server.verdict === 'bad' && isWorker ? { ...server, verdict: 'warning' } : server,
-    programFinding(of.nftables, await saidBy('nft', '--version')),
-    programFinding(of.iproute2, await saidBy('ip', '-V')),
-    programFinding(of.conntrack, await saidBy('conntrack', '--version')),
-    resticFinding(await saidBy(bundledProgram('restic'), 'version')),
-    rsyncFinding(await saidBy('rsync', '--version')),
+    programFinding(of.nftables, await outputOf('nft', '--version')),
+    programFinding(of.iproute2, await outputOf('ip', '-V')),
+    programFinding(of.conntrack, await outputOf('conntrack', '--version')),
+    resticFinding(await outputOf(bundledProgram('restic'), 'version')),
+    rsyncFinding(await outputOf('rsync', '--version')),
   ];
 }
 
@@ -90,11 +90,11 @@ export function rsyncFinding(output: string | undefined): Finding {
 /** Compares a program's version with the oldest supported one. `output` is what the program printed, or undefined if it did not run. */
 export function programFinding(
   { id, name, oldest, todo }: Requirement,
-  said: string | undefined,
+  output: string | undefined,
 ): Finding {
   const check = { id: `program-${id}`, of: name };
-  if (said === undefined) return { ...check, verdict: 'bad', said: 'not found', todo };
-  const version = versionIn(said);
+  if (output === undefined) return { ...check, verdict: 'bad', said: 'not found', todo };
+  const version = versionIn(output);
   if (version === undefined)
     return { ...check, verdict: 'unknown', said: 'it does not report its version' };
   const wanted = `${version}; ${oldest} or newer is needed`;

@@ -2,18 +2,22 @@ import type { Finding } from '../../domain/model/finding.ts';
 import { subnetsOf } from '../../domain/model/network.ts';
 import { ipv4Block, overlap } from '../../domain/common/ipv4.ts';
 import type { NetworkRow } from '../../domain/model/network-rows.ts';
-import type { Way } from '../../netplane/ports.ts';
+import type { MachineRoute } from '../../netplane/ports.ts';
 
 /** Warns about networks whose subnet overlaps a route of this machine, because their containers cannot reach that route's network. */
 export const rangeFindings = (
   networks: readonly Pick<NetworkRow, 'name' | 'overlay'>[],
-  routes: readonly Way[],
+  routes: readonly MachineRoute[],
 ): readonly Finding[] =>
   networks.flatMap(({ name, overlay }) =>
     subnetsOf(overlay).flatMap(({ subnet }) => findingOf(name, subnet, routes)),
   );
 
-function findingOf(name: string, subnet: string, routes: readonly Way[]): readonly Finding[] {
+function findingOf(
+  name: string,
+  subnet: string,
+  routes: readonly MachineRoute[],
+): readonly Finding[] {
   const own = ipv4Block(subnet);
   const route = routes.find(({ to, device }) => {
     const range = ipv4Block(to.includes('/') ? to : `${to}/32`);

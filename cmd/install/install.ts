@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
 import { dockerSocket, movedSocket } from '../../domain/spec/docker-socket.ts';
 import { requireValidDaemonConfig } from '../../workflows/socket/config-checks.ts';
@@ -27,7 +27,7 @@ export function addInstallCommand(program: Command): void {
       '-y, --yes',
       'restart the Docker Engine without confirmation, even if containers will stop',
     )
-    .action((options: Options) => reporting(() => install(options)));
+    .action((options: Options) => runAndExit(() => install(options)));
 }
 
 async function install(options: Options): Promise<undefined> {
@@ -35,7 +35,7 @@ async function install(options: Options): Promise<undefined> {
     throw new Error(
       'run either `natswarm install --take-socket` or `natswarm install --return-socket`',
     );
-  if (!hasSystemd()) throw new Error(byHand);
+  if (!hasSystemd()) throw new Error(manualSteps);
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   const machine = thisMachine(options.yes === true);
   // A refusal must come before live-restore is changed.
@@ -49,7 +49,7 @@ async function install(options: Options): Promise<undefined> {
   return undefined;
 }
 
-const byHand = `systemd was not found, so nothing was changed. Start these in this order instead:
+const manualSteps = `systemd was not found, so nothing was changed. Start these in this order instead:
   natswarm hold-socket
   dockerd --host unix://${movedSocket}
   natswarm daemon --engine unix://${movedSocket}`;

@@ -3,5 +3,7 @@ export const takeSocketFlag = (byDefault: string): readonly [string, string] => 
   '--take-socket',
   `serve the Docker socket (default: ${byDefault})`,
 ];
-export const ofNewEngines = takeSocketFlag('only where this command installs Docker Engine');
+export const takeSocketOnNewEnginesFlag = takeSocketFlag(
+  'only where this command installs Docker Engine',
+);
 export const noTakeSocketFlag = ['--no-take-socket', 'leave the socket to Docker Engine'] as const;

@@ -3,13 +3,13 @@ import { isShuttingDown } from '../../daemon/systemd.ts';
 import { beforeEngineStops } from '../../workflows/shutdown/engine-stop.ts';
 import { stopSurvivors } from '../../workflows/shutdown/survivors.ts';
 import { thisMachine } from '../../workflows/socket/service-manager.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 
 /** Reports whether the host is shutting down. It waits long: systemd is busy then, and a timeout would look like an engine restart. */
 const isShutdown = (): Promise<boolean> => isShuttingDown({ timeoutMs: 30_000 });
 
 export async function runSystemdHook(name: string | undefined): Promise<void> {
-  await reporting(async () => {
+  await runAndExit(async () => {
     if (name === 'engine-stopping') {
       // systemd runs this after a crash of the engine too, without MAINPID.
       const enginePid = process.env['MAINPID'];

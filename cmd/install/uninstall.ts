@@ -5,12 +5,12 @@ import type { Command } from 'commander';
 import type { ApiInfo } from '../../api/view/info.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { standInLabel } from '../../domain/orchestration/network/stand-in.ts';
-import { askHost, askJson, engineHost } from '../../client/ask-daemon.ts';
-import { reporting } from '../reporting.ts';
+import { requestHost, requestJson, engineHost } from '../../client/daemon-request.ts';
+import { runAndExit } from '../reporting.ts';
 import { hasSystemd, unitFiles } from '../../daemon/systemd.ts';
 import { keepingContainers } from '../../workflows/socket/live-restore.ts';
 import {
-  answers,
+  responds,
   holdingSignals,
   removeFile,
   systemctl,
@@ -36,7 +36,7 @@ const programFiles = [
 const stateDir = '/var/lib/natswarm';
 const packageDir = '/usr/lib/natswarm';
 const ownSocket = '/run/natswarm.sock';
-const ofTasks = 'label=com.docker.swarm.task.id';
+const taskFilter = 'label=com.docker.swarm.task.id';
 
 export function addUninstallCommand(program: Command): void {
   program
@@ -45,7 +45,7 @@ export function addUninstallCommand(program: Command): void {
     .option('--containers', 'also remove this host’s task containers')
     .option('--state', `also delete ${stateDir}, including this node’s swarm membership`)
     .option('--engine <socket>', 'Docker Engine socket', 'unix:///run/docker.sock')
-    .action((options: Options) => reporting(() => uninstall(options)));
+    .action((options: Options) => runAndExit(() => uninstall(options)));
 }
 
 async function uninstall({ containers, state, engine }: Options): Promise<string> {
@@ -56,58 +56,58 @@ async function uninstall({ containers, state, engine }: Options): Promise<string
     await holdingSignals(() => keepingContainers(machine, () => returnSocket(machine)));
   const socket = engine.replace(/^unix:\/\//, '');
   await removeService();
-  if ((containers === true || state === true) && (await answers(ownSocket)))
+  if ((containers === true || state === true) && (await responds(ownSocket)))
     throw new Error(
       `${ownSocket} is served by a daemon that deploy/install did not start; stop it and try again`,
     );
   if (containers === true) await removeContainers(socket);
-  if (state === true) empty(stateDir);
+  if (state === true) emptyDirectory(stateDir);
   for (const file of programFiles) remove(file);
-  return ['Left in place:', ...(await left(socket))].join('\n  ');
+  return ['Left in place:', ...(await leftoverLines(socket))].join('\n  ');
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
 function remove(path: string): void {
   if (!existsSync(path)) return;
   rmSync(path, { recursive: true });
-  say(`removed ${path}`);
+  printLine(`removed ${path}`);
 }
 
 /** Deletes a directory's contents but not the directory, which may be the mount point of a separate disk. */
-function empty(dir: string): void {
+function emptyDirectory(dir: string): void {
   if (!existsSync(dir)) return;
   for (const name of readdirSync(dir)) rmSync(join(dir, name), { recursive: true });
-  say(`removed the contents of ${dir}`);
+  printLine(`removed the contents of ${dir}`);
 }
 
 async function removeService(): Promise<void> {
   const files = unitFiles.filter((file) => existsSync(join(unitDir, file)));
   if (files.length === 0) return;
   if (hasSystemd()) {
-    say('stopping natswarm; containers keep running');
+    printLine('stopping natswarm; containers keep running');
     const units = files.filter((file) => !file.endsWith('.conf'));
     if (units.length > 0) await systemctl('--quiet', 'disable', '--now', ...units);
   }
   for (const path of files.map((file) => join(unitDir, file))) {
     removeFile(path);
-    say(`removed ${path}`);
+    printLine(`removed ${path}`);
   }
   remove(ownSocket);
   if (hasSystemd()) await systemctl('daemon-reload');
 }
 
 const get = <T>(socketPath: string, path: string): Promise<T> =>
-  askJson(engineHost(socketPath), { method: 'GET', path });
+  requestJson(engineHost(socketPath), { method: 'GET', path });
 
 /**
  * Returns the IDs of natswarm's task containers, or undefined if the engine does not respond. Returns none if the engine's own swarm mode
  * is active, because its tasks have the same labels.
  */
-async function tasks(engine: string): Promise<readonly string[] | undefined> {
-  if (!(await answers(engine))) return undefined;
+async function taskContainerIds(engine: string): Promise<readonly string[] | undefined> {
+  if (!(await responds(engine))) return undefined;
   const { Swarm } = await get<ApiInfo>(engine, '/info');
   if (Swarm.LocalNodeState !== 'inactive') return [];
   const path = `${filtered('/containers/json', { label: ['com.docker.swarm.task.id'] })}&all=true`;
@@ -115,16 +115,16 @@ async function tasks(engine: string): Promise<readonly string[] | undefined> {
 }
 
 async function removeContainers(engine: string): Promise<void> {
-  const ids = await tasks(engine);
+  const ids = await taskContainerIds(engine);
   if (ids === undefined)
     throw new Error(
       `cannot reach the Docker Engine at ${engine}; specify its socket with --engine`,
     );
   for (const id of ids) {
     const path = `/containers/${id}?force=true&v=true`;
-    const { status, body } = await askHost(engineHost(engine), { method: 'DELETE', path });
+    const { status, body } = await requestHost(engineHost(engine), { method: 'DELETE', path });
     if (status >= 400 && status !== 404) throw new Error(`container ${id}: ${String(body)}`);
-    say(`removed container ${id.slice(0, 12)}`);
+    printLine(`removed container ${id.slice(0, 12)}`);
   }
 }
 
@@ -141,13 +141,13 @@ const liveRestoreWarning = `the engine’s live-restore setting, which Docker’
     Set "live-restore": false in /etc/docker/daemon.json, and run: systemctl reload docker`;
 
 /** Lists what the uninstall leaves in place, with the commands that remove it. */
-async function left(engine: string): Promise<readonly string[]> {
-  const ids = await tasks(engine);
+async function leftoverLines(engine: string): Promise<readonly string[]> {
+  const ids = await taskContainerIds(engine);
   const lines = places.filter(([path]) => existsSync(path)).map((place) => place.join(': '));
   if (ids === undefined) lines.unshift(`containers of the swarm, if any: no engine at ${engine}`);
   else if (ids.length > 0)
     lines.unshift(
-      `${ids.length} ${ids.length === 1 ? 'container' : 'containers'} of the swarm: docker rm --force $(docker ps --all --quiet --filter ${ofTasks})`,
+      `${ids.length} ${ids.length === 1 ? 'container' : 'containers'} of the swarm: docker rm --force $(docker ps --all --quiet --filter ${taskFilter})`,
     );
   const networks = filtered('/networks', { label: [standInLabel] });
   if (ids !== undefined && (await get<readonly unknown[]>(engine, networks)).length > 0)

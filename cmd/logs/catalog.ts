@@ -68,7 +68,7 @@ export class Catalog {
   }
 
   refresh(limitMs = retryMs): Promise<void> {
-    return retry(() => this.#read(), { limitMs, mayPass: isNotFound });
+    return retry(() => this.#read(), { limitMs, isRetryable: isNotFound });
   }
 
   async #read(): Promise<void> {
@@ -125,7 +125,7 @@ async function targetsOf(
   if (named.length > 0) return named;
   const target = word.includes('.')
     ? ((await taskNamed(client, word, services)) ?? (await taskOnHost(client, word, services)))
-    : await withId(client, word, services);
+    : await targetByIdPrefix(client, word, services);
   if (target !== undefined) return [target];
   const names = services.map(scopeOf).flatMap(({ service, stack }) => [service, stack ?? service]);
   const hint =
@@ -134,7 +134,7 @@ async function targetsOf(
 }
 
 /** Finds a service or task by the start of its ID. */
-async function withId(
+async function targetByIdPrefix(
   client: Client,
   word: string,
   services: readonly ApiService[],

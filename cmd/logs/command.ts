@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import type { LogFlags } from './flags.ts';
 
@@ -27,7 +27,7 @@ Lines are sorted by the nodes' clocks, and all are printed to stdout.
 Exits with 1 if a log could not be read, after printing the others.`,
     )
     .action((words: string[], flags: LogFlags) =>
-      reporting(async () => (await import('./run.ts')).showLogs(words, flags)),
+      runAndExit(async () => (await import('./run.ts')).showLogs(words, flags)),
     );
 }
 

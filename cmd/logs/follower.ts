@@ -53,7 +53,7 @@ export class Follower {
   #checked = new Set<string>();
   readonly #deleted = new Map<string, LogTask>();
   /** The IDs of the nodes that were reported as unreachable, and have sent nothing since. */
-  readonly #away = new Set<string>();
+  readonly #unreachableNodes = new Set<string>();
   #format: Format = () => '';
 
   constructor(source: LogSource, catalog: Catalog) {
@@ -80,13 +80,13 @@ export class Follower {
     this.#format = format;
     for (const task of this.#catalog.tasks.values()) {
       const isRead = hasEnded(task) && !unavailable.has(task.NodeID);
-      if (isRead || this.#source.isLongOver(task)) this.#finished.add(task.ID);
+      if (isRead || this.#source.stoppedBeforePeriod(task)) this.#finished.add(task.ID);
       if (task.Status.Reason === 'unhealthy') this.#checked.add(task.ID);
     }
     this.#followServices();
     const events = filtered('/events', { scope: ['swarm'], type: ['task', 'service'] });
-    this.#spawn(client.stream(events, signal).then((answer) => this.#watch(answer)));
-    this.#spawn(this.#keepTime(period.until));
+    this.#spawn(client.stream(events, signal).then((response) => this.#watch(response)));
+    this.#spawn(this.#refreshUntil(period.until));
     await this.#end.promise.finally(() => this.#stopping.abort());
   }
 
@@ -104,7 +104,7 @@ export class Follower {
     throw new Error('the connection to the daemon was lost');
   }
 
-  async #keepTime(until: number): Promise<void> {
+  async #refreshUntil(until: number): Promise<void> {
     const { signal } = this.#stopping;
     // Wait an extra second, because the period's last lines may not be complete yet.
     const leftMs = (): number => until + 1_000 - Date.now();
@@ -223,7 +223,7 @@ export class Follower {
       if (lines.some(isUnknown)) await this.#refreshes.next();
       for (const { task } of lines.filter(isUnknown))
         setNewest(ignored, task, true, deletedTasksMax);
-      await this.#print(lines.filter((line) => this.#isOfContainer(line) && isNew(line)));
+      await this.#print(lines.filter((line) => this.#isContainerLine(line) && isNew(line)));
     }
   }
 
@@ -232,7 +232,7 @@ export class Follower {
   }
 
   /** Reports whether a selected task wrote the line. The daemon's notices about missing lines are printed as warnings instead. */
-  #isOfContainer({ task: id, text }: TaskLine): boolean {
+  #isContainerLine({ task: id, text }: TaskLine): boolean {
     const task = this.#taskOf(id);
     if (task === undefined) return false;
     if (text === linesDeletedText || text === linesInDoubtText) {
@@ -241,11 +241,11 @@ export class Follower {
     }
     const { NodeID, host } = task;
     if (text !== nodeAwayText(NodeID)) {
-      this.#away.delete(NodeID);
+      this.#unreachableNodes.delete(NodeID);
       return true;
     }
-    if (!this.#away.has(NodeID)) progress(printableLine(nodeAwayText(host)));
-    this.#away.add(NodeID);
+    if (!this.#unreachableNodes.has(NodeID)) progress(printableLine(nodeAwayText(host)));
+    this.#unreachableNodes.add(NodeID);
     return false;
   }
 

@@ -42,7 +42,9 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<readonly TaskLine[]> {
     const { source, tail, streamsMax } = this.#options;
-    const tasks = this.#options.tasks.filter((task) => hasLog(task) && !source.isLongOver(task));
+    const tasks = this.#options.tasks.filter(
+      (task) => hasLog(task) && !source.stoppedBeforePeriod(task),
+    );
     const streamed = Number.isFinite(tail) ? [] : tasks.splice(-streamsMax);
     await using spool = new Spool();
     const queue = new Queue(streamsMax);

@@ -1,6 +1,6 @@
 import { pastPath } from '../../api/watch/past-path.ts';
 import { Client } from '../../client/client.ts';
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { isForwarded, poolSize } from '../../client/tunnel.ts';
 import { exitWithClosedPipe } from '../closed-pipe.ts';
 import { Catalog, type LogTask } from './catalog.ts';

@@ -59,7 +59,7 @@ export class LogSource {
     time >= this.#since && (this.#until === undefined || time < this.#until);
 
   /** Reports whether the task stopped so long before the period that its log need not be opened. */
-  isLongOver(task: LogTask): boolean {
+  stoppedBeforePeriod(task: LogTask): boolean {
     return endOf(task) < this.period.since - skewMs;
   }
 
@@ -77,11 +77,13 @@ export class LogSource {
       since: this.period.since > 0 ? (this.period.since / 1_000).toFixed(3) : '',
     });
     const path = `${typeof of === 'string' ? `/services/${of}` : `/tasks/${of.ID}`}/logs?${query.toString()}`;
-    const patience = { limitMs: openMs, mayPass: isBusy };
-    const answer = await retry(() => this.client.stream(path, signal), patience).catch(ifNotFound);
-    if (answer === undefined) return undefined;
+    const retryOptions = { limitMs: openMs, isRetryable: isBusy };
+    const response = await retry(() => this.client.stream(path, signal), retryOptions).catch(
+      ifNotFound,
+    );
+    if (response === undefined) return undefined;
     const clock = follow ? systemClock : undefined;
-    return new WholeLines(chunksOf(answer), parserFor(answer, task?.ID), {
+    return new WholeLines(chunksOf(response), parserFor(response, task?.ID), {
       clock,
       dropsUnfinished,
     });
@@ -103,11 +105,11 @@ export class LogSource {
 
   /** Notes the daemon's reason for an incomplete log. It is reported, once, if the task may have lines in the period. */
   noteFailure(task: LogTask, reason: string, isInPeriod = true): void {
-    const isAway = reason === nodeUnavailableText(task.NodeID);
-    if (isAway) this.unavailable.add(task.NodeID);
+    const isNodeUnavailable = reason === nodeUnavailableText(task.NodeID);
+    if (isNodeUnavailable) this.unavailable.add(task.NodeID);
     if (!isInPeriod) return;
     this.report(
-      isAway
+      isNodeUnavailable
         ? `${nodeUnavailableText(task.host)}: the logs of its tasks are missing or incomplete`
         : `the log of ${labelOf(task)} is incomplete: ${reason}`,
     );
@@ -124,9 +126,9 @@ const hasTerminal = ({ Spec }: LogTask): boolean =>
   (Spec as { ContainerSpec?: { TTY?: boolean } } | undefined)?.ContainerSpec?.TTY === true;
 
 /** Yields the chunks of a streamed response, and throws a clear error if it is cut off. */
-export async function* chunksOf(answer: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+export async function* chunksOf(response: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   try {
-    yield* answer;
+    yield* response;
   } catch (error) {
     throw new Error('the connection to the daemon was lost', { cause: error });
   }

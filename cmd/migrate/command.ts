@@ -3,7 +3,7 @@ import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { noTakeSocketFlag, takeSocketFlag } from '../install/socket-flags.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { fromFlag, newHostFlag } from './flags.ts';
 import type { ExportOptions, FromOptions, SwitchOptions } from '../../workflows/migrate/run.ts';
 
@@ -30,7 +30,9 @@ export function addMigrateCommand(program: Command): void {
     .description('preview the migration and its expected downtime')
     .option(...fromFlag)
     .option(...onceFlag)
-    .action((options: FromOptions) => reporting(async () => (await load()).planMigration(options)));
+    .action((options: FromOptions) =>
+      runAndExit(async () => (await load()).planMigration(options)),
+    );
   migrate
     .command('export <DIR>')
     .description(
@@ -42,7 +44,7 @@ export function addMigrateCommand(program: Command): void {
     .option('--leave-out', 'skip anything that natswarm does not support')
     .option(...replaceFlag)
     .action((dir: string, options: ExportOptions) =>
-      reporting(async () => (await load()).exportTo(dir, options)),
+      runAndExit(async () => (await load()).exportTo(dir, options)),
     );
   migrate
     .command('switch [DIR]')
@@ -60,7 +62,7 @@ export function addMigrateCommand(program: Command): void {
     .option('--no-encrypt', 'create or join a swarm that does not encrypt overlay traffic')
     .option('--force', 'switch even if this leaves the old swarm without a manager')
     .action((dir: string | undefined, options: SwitchOptions) =>
-      reporting(async () => (await load()).switchHere(dir, options)),
+      runAndExit(async () => (await load()).switchHere(dir, options)),
     );
   daemonCommand(
     migrate,
@@ -69,6 +71,6 @@ export function addMigrateCommand(program: Command): void {
   )
     .option('--no-wait', 'do not wait for the remaining nodes to join and receive their labels')
     .action((dir: string, options: { readonly host?: string; readonly wait: boolean }) =>
-      reporting(async () => (await load()).importFrom(dir, options)),
+      runAndExit(async () => (await load()).importFrom(dir, options)),
     );
 }

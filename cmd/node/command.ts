@@ -2,9 +2,9 @@ import { type Command, Option } from 'commander';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
-import { noTakeSocketFlag, ofNewEngines } from '../install/socket-flags.ts';
-import { reporting } from '../reporting.ts';
-import { limitIn, waitIn } from '../time-flag.ts';
+import { noTakeSocketFlag, takeSocketOnNewEnginesFlag } from '../install/socket-flags.ts';
+import { runAndExit } from '../reporting.ts';
+import { parseTimeoutMs, parseWaitMs } from '../time-flag.ts';
 import type { AddOptions } from '../../workflows/node/add.ts';
 import type { DfOptions } from './df.ts';
 import type { RebootOptions } from '../../workflows/node/reboot.ts';
@@ -24,7 +24,7 @@ const withMaintenanceOptions = (command: Command): Command =>
     .option('--dry-run', 'only run the checks and show the plan')
     .addOption(
       new Option('--timeout <DURATION>', 'maximum time to wait for tasks in each step')
-        .argParser(limitIn)
+        .argParser(parseTimeoutMs)
         .default(600_000, '10m'),
     )
     .addOption(
@@ -32,7 +32,7 @@ const withMaintenanceOptions = (command: Command): Command =>
         '--job-timeout <DURATION>',
         "maximum time to wait for a node's running jobs; 0 stops them at once",
       )
-        .argParser(waitIn)
+        .argParser(parseWaitMs)
         .default(600_000, '10m'),
     )
     .addOption(trustOption())
@@ -42,14 +42,14 @@ function addMaintenanceCommands(node: Command): void {
   daemonCommand(node, 'df', "show the free space and inodes of each engine's data directory")
     .addOption(formatOption())
     .action((options: DfOptions) =>
-      reporting(async () => (await import('./df.ts')).listDisks(options)),
+      runAndExit(async () => (await import('./df.ts')).listDisks(options)),
     );
   withMaintenanceOptions(node.command('reboot'))
     .argument('[NODE...]', 'node ID or hostname')
     .description('reboot nodes one at a time, after moving or stopping their tasks')
     .option('--all', 'reboot all nodes')
     .action((nodes: string[], options: RebootOptions) =>
-      reporting(async () =>
+      runAndExit(async () =>
         (await import('../../workflows/node/reboot.ts')).rebootNodes(nodes, options),
       ),
     );
@@ -63,7 +63,7 @@ function addMaintenanceCommands(node: Command): void {
     )
     .option('-f, --force', 'do not prompt for confirmation')
     .action((name: string, options: RetireOptions) =>
-      reporting(async () =>
+      runAndExit(async () =>
         (await import('../../workflows/node/retire.ts')).retireNode(name, options),
       ),
     );
@@ -88,12 +88,12 @@ export function addNodeCommands(program: Command): void {
     .option('--no-encrypt', 'with --init: do not encrypt overlay traffic')
     .option('--manager', 'join as managers instead of workers')
     .option('--advertise-addr <ADDR|IFACE>', 'address or interface for traffic between nodes')
-    .option(...ofNewEngines)
+    .option(...takeSocketOnNewEnginesFlag)
     .option(...noTakeSocketFlag)
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((destinations: string[], options: AddOptions) =>
-      reporting(async () =>
+      runAndExit(async () =>
         (await import('../../workflows/node/add.ts')).addNodes(destinations, options),
       ),
     );
@@ -109,7 +109,7 @@ export function addNodeCommands(program: Command): void {
     .option(...verboseFlag)
     .option(...hostFlag)
     .action((nodes: string[], options: UpgradeOptions) =>
-      reporting(async () =>
+      runAndExit(async () =>
         (await import('../../workflows/node/upgrade.ts')).upgradeNodes(nodes, options),
       ),
     );

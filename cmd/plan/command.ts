@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { hostFlag } from '../../client/host.ts';
 import { repeatable } from '../../daemon/option-values.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import { pruneOption, resolveImageOption } from '../compose/options.ts';
 import type { PlanOptions } from './run.ts';
 
@@ -23,6 +23,6 @@ export function addPlanCommand(program: Command): void {
       '\nMarks objects as created (+), changed (~), removed (-) or rejected (!).\nA secret whose value could not be compared is unknown (?). Requires the docker CLI.\nExit code: 0 for no changes, 2 for pending or unknown changes, 1 on error.',
     )
     .action((stack: string, options: PlanOptions) =>
-      reporting(async () => (await import('./run.ts')).plan(stack, options)),
+      runAndExit(async () => (await import('./run.ts')).plan(stack, options)),
     );
 }

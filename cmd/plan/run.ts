@@ -1,8 +1,8 @@
 import { Client } from '../../client/client.ts';
 import { compareText } from '../../domain/common/ids.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
-import { keptSecretWarning } from '../../domain/releases/secret-values.ts';
-import { askHost, findHost } from '../../client/ask-daemon.ts';
+import { rotatedSecretWarning } from '../../domain/releases/secret-values.ts';
+import { requestHost, findHost } from '../../client/daemon-request.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { columns } from '../../lib/columns.ts';
 import { isOneOffJob } from '../../compose/stack-api.ts';
@@ -30,17 +30,19 @@ export interface PlanOptions extends StackDeployOptions {
 /** Resolves with what `docker stack deploy` would change, and sets the exit code. Rejects with its error. */
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
-  const { steps, said } = await rehearse(daemon, stack, options);
+  const { steps, cliOutput } = await rehearse(daemon, stack, options);
   const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
   const request = options.isRelease ? withResolveImage(submission, options) : submission;
   const verdict = await checkRelease(daemon, request);
   const { refusal, warnings, secrets = [] } = verdict;
   const rows = await rowsOf(daemon, steps, options, verdict);
   // `docker stack deploy` refuses the secrets that a release keeps.
-  const kept = [...secrets].filter(([, change]) => change === 'kept' && options.renewsContents);
-  const keptWarnings = kept.map(([name]) => keptSecretWarning(name));
+  const unchangedSecrets = [...secrets].filter(
+    ([, change]) => change === 'kept' && options.renewsContents,
+  );
+  const secretWarnings = unchangedSecrets.map(([name]) => rotatedSecretWarning(name));
   // The docker CLI's warning about an unresolved image would contradict the refusal.
-  showWarnings(refusal && options.isRelease ? '' : said, [...warnings, ...keptWarnings]);
+  showWarnings(refusal && options.isRelease ? '' : cliOutput, [...warnings, ...secretWarnings]);
   // The leader reports only its first refusal, which an existing `!` row already shows.
   if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
   const isRefused = rows.some(({ mark }) => mark === '!');
@@ -74,15 +76,15 @@ async function rowsOf(
   { renewsContents, keepsJobs }: PlanOptions,
   { refusal, images, secrets }: Verdict,
 ): Promise<PlanRow[]> {
-  const look = async (path: string): Promise<unknown> => {
-    const { status, body } = await askHost(daemon, { method: 'GET', path });
+  const readObject = async (path: string): Promise<unknown> => {
+    const { status, body } = await requestHost(daemon, { method: 'GET', path });
     return status === 200 ? JSON.parse(body.toString()) : undefined;
   };
-  const all = ((await look('/networks')) ?? []) as readonly ApiObject[];
+  const all = ((await readObject('/networks')) ?? []) as readonly ApiObject[];
   const networks = new Map(all.map(({ Name = '', Id = '' }) => [Name, Id]));
   const rows: PlanRow[] = [];
   for (const step of steps) {
-    const found = step.word === '' ? undefined : await look(`/${step.noun}s/${step.word}`);
+    const found = step.word === '' ? undefined : await readObject(`/${step.noun}s/${step.word}`);
     const object = found as ApiObject | undefined;
     if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;
     const row = planRow(step, object, networks, { renewsContents, images, secrets });

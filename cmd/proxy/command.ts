@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
 import { formatOption } from '../docker-compat.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import type { ProxyOptions } from './run.ts';
 
 const load = () => import('./run.ts');
@@ -37,15 +37,15 @@ export function addProxyCommands(program: Command): void {
     .option('--write-timeout <DURATION>', 'limit for writing a response (default: 0, none)')
     .option('--idle-timeout <DURATION>', 'limit for an idle client connection (default: 3m)')
     .option('-d, --detach', 'do not wait until the proxy runs')
-    .action((options: ProxyOptions) => reporting(async () => (await load()).enable(options)));
+    .action((options: ProxyOptions) => runAndExit(async () => (await load()).enable(options)));
   daemonCommand(proxy, 'ls', 'list domains with their services, expiry and observed status')
     .addOption(formatOption())
-    .action((options: ProxyOptions) => reporting(async () => (await load()).list(options)));
+    .action((options: ProxyOptions) => runAndExit(async () => (await load()).list(options)));
   daemonCommand(proxy, 'retry <DOMAIN>', 'repeat a failed certificate order now').action(
     (domain: string, options: ProxyOptions) =>
-      reporting(async () => (await load()).retryOrder(domain, options)),
+      runAndExit(async () => (await load()).retryOrder(domain, options)),
   );
   daemonCommand(proxy, 'disable', 'stop the proxy; settings and certificates are kept')
     .option('-f, --force', 'do not prompt for confirmation')
-    .action((options: ProxyOptions) => reporting(async () => (await load()).disable(options)));
+    .action((options: ProxyOptions) => runAndExit(async () => (await load()).disable(options)));
 }

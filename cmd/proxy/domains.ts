@@ -1,6 +1,6 @@
 import { userMessage } from '../../client/user-message.ts';
 import { anyError, poll, retry } from '../../client/wait.ts';
-import { failureReport, type Named } from '../../compose/submit/failure.ts';
+import { failureReport, type NamedProgress } from '../../compose/submit/failure.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
@@ -22,16 +22,16 @@ export function settledDomains(
   tasksLimitMs: number = waitMs.limit,
 ): Promise<readonly ApiDomain[]> {
   const start = Date.now();
-  let [said, saidAt, errorFreeAt] = ['', start, start];
+  let [lastLine, lastShownAt, errorFreeAt] = ['', start, start];
   const show = (line: string): void => {
-    if (line === said && Date.now() - saidAt < waitMs.silence) return;
+    if (line === lastLine && Date.now() - lastShownAt < waitMs.silence) return;
     process.stderr.write(`${line}\n`);
-    [said, saidAt] = [line, Date.now()];
+    [lastLine, lastShownAt] = [line, Date.now()];
   };
   return poll(async () => {
     const domains = await retry(list, {
       limitMs: start + tasksLimitMs - Date.now(),
-      mayPass: anyError,
+      isRetryable: anyError,
       onRetry: (error) => show(`Waiting: ${userMessage(error)}`),
     });
     const now = Date.now();
@@ -75,7 +75,7 @@ export async function siteReport(api: StackApi, limitMs: number): Promise<readon
   const domains = await settledDomains(() => domainsOfStack(api), limitMs);
   const dead = new Map(
     domains.flatMap(({ Routes }) =>
-      Routes.flatMap(({ Service, Error: error, Waiting: text = error }): Named[] =>
+      Routes.flatMap(({ Service, Error: error, Waiting: text = error }): NamedProgress[] =>
         text === undefined ? [] : [[Service, { state: 'failed', text }]],
       ),
     ),

@@ -3,8 +3,8 @@ import { daemonCommand } from '../../client/host.ts';
 import { replaceFlag } from '../../client/new-file.ts';
 import { repeatable } from '../../daemon/option-values.ts';
 import { formatOption } from '../docker-compat.ts';
-import { noTakeSocketFlag, ofNewEngines } from '../install/socket-flags.ts';
-import { reporting } from '../reporting.ts';
+import { noTakeSocketFlag, takeSocketOnNewEnginesFlag } from '../install/socket-flags.ts';
+import { runAndExit } from '../reporting.ts';
 import { timeFlag } from '../time-flag.ts';
 import type { RecoveryOptions } from './manage.ts';
 import type { RestoreOptions } from '../../workflows/recovery/restore.ts';
@@ -29,7 +29,7 @@ export function addRecoveryCommands(program: Command): void {
     .option('--verify-schedule <CRON>', 'when to test the backups, or "never" (default: 0 5 * * 0)')
     .option('--keep <RULES>', 'retention (default: last=3,daily=7,weekly=4,monthly=6)')
     .option(...detach)
-    .action((options: RecoveryOptions) => reporting(async () => (await load()).enable(options)));
+    .action((options: RecoveryOptions) => runAndExit(async () => (await load()).enable(options)));
   daemonCommand(
     recovery,
     'status',
@@ -37,13 +37,13 @@ export function addRecoveryCommands(program: Command): void {
   )
     .option('--strict', 'also exit with 1 if data is neither covered nor excluded')
     .addOption(formatOption())
-    .action((options: RecoveryOptions) => reporting(async () => (await load()).status(options)));
+    .action((options: RecoveryOptions) => runAndExit(async () => (await load()).status(options)));
   daemonCommand(recovery, 'backup', 'back up everything now')
     .option(...detach)
-    .action((options: RecoveryOptions) => reporting(async () => (await load()).backUp(options)));
+    .action((options: RecoveryOptions) => runAndExit(async () => (await load()).backUp(options)));
   daemonCommand(recovery, 'disable', 'stop the backups; snapshots and the recovery file stay valid')
     .option('-f, --force', 'do not prompt for confirmation')
-    .action((options: RecoveryOptions) => reporting(async () => (await load()).disable(options)));
+    .action((options: RecoveryOptions) => runAndExit(async () => (await load()).disable(options)));
   recovery
     .command('restore')
     .argument('<FILE>', 'the recovery file')
@@ -67,11 +67,11 @@ export function addRecoveryCommands(program: Command): void {
     .option('--overwrite', 'replace volumes that the servers already have')
     .option('--advertise-addr <IFACE>', 'interface for traffic between nodes')
     .option('-f, --force', 'do not prompt for confirmation')
-    .option(...ofNewEngines)
+    .option(...takeSocketOnNewEnginesFlag)
     .option(...noTakeSocketFlag)
     .option('--verbose', "print the installer's full output")
     .action((file: string, destinations: string[], options: RestoreOptions) =>
-      reporting(async () =>
+      runAndExit(async () =>
         (await import('../../workflows/recovery/restore.ts')).restoreSwarm(
           file,
           destinations,

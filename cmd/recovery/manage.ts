@@ -3,11 +3,11 @@ import { dirname } from 'node:path';
 import { Client } from '../../client/client.ts';
 import { isOwnFile, requireFree, writeOwnFile } from '../../client/new-file.ts';
 import { showStatus } from '../../client/progress.ts';
-import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import { isBad } from '../../domain/monitoring/problems/recovery-status.ts';
 import { listed } from '../../domain/common/words.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { untilResult } from '../../workflows/volume/follow.ts';
+import { pollUntilResult } from '../../workflows/volume/follow.ts';
 import { statusText } from './status.ts';
 
 export interface RecoveryOptions {
@@ -27,7 +27,7 @@ export interface RecoveryOptions {
 /** Reports whether the file is this repository's recovery file, and so safe to replace. Another swarm's may be its backups' only key. */
 function isFileOf(file: string, repositoryId: string | undefined): boolean {
   try {
-    return isOwnFile(file) && recoveryFileIn(readFileSync(file)).repositoryId === repositoryId;
+    return isOwnFile(file) && parseRecoveryFile(readFileSync(file)).repositoryId === repositoryId;
   } catch {
     return false;
   }
@@ -66,7 +66,7 @@ export async function backUp(options: RecoveryOptions): Promise<string> {
 async function untilBackedUp(client: Client): Promise<string> {
   // a frequent schedule may begin the next run before the last backup has ended
   const done = new Set<string>();
-  const ended = await untilResult(
+  const ended = await pollUntilResult(
     () => client.call('recovery.status', {}),
     (now) => {
       if (now.Requested) return undefined;

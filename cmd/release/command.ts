@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
 import { formatOption } from '../docker-compat.ts';
-import { reporting } from '../reporting.ts';
-import { limitIn } from '../time-flag.ts';
+import { runAndExit } from '../reporting.ts';
+import { parseTimeoutMs } from '../time-flag.ts';
 import type { ReleaseOptions } from './run.ts';
 
 type Optional = number | undefined;
@@ -20,14 +20,14 @@ export function addReleaseCommands(program: Command): void {
   daemonCommand(release, 'ls [STACK]', 'list the releases of stacks, and their drift')
     .addOption(formatOption())
     .action((stack: string | undefined, options: ReleaseOptions) =>
-      reporting(async () => (await load()).list(stack, options)),
+      runAndExit(async () => (await load()).list(stack, options)),
     );
   daemonCommand(release, 'diff <STACK>', 'compare two releases, or one with the stack as it is now')
     .argument('[FROM]', 'default: the current release', numberIn)
     .argument('[TO]', 'default: the stack as it is now', numberIn)
     .addOption(formatOption())
     .action((stack: string, from: Optional, to: Optional, options: ReleaseOptions) =>
-      reporting(async () => (await load()).diff({ id: stack, from, to }, options)),
+      runAndExit(async () => (await load()).diff({ id: stack, from, to }, options)),
     );
   daemonCommand(release, 'rollback <STACK>', 'restore an earlier release, as a new one')
     .argument('[RELEASE]', 'default: the previous good release', numberIn)
@@ -37,10 +37,10 @@ export function addReleaseCommands(program: Command): void {
     .option('-d, --detach', 'exit without waiting for services to converge')
     .addOption(
       new Option('--timeout <DURATION>', 'maximum time to wait for services to converge')
-        .argParser(limitIn)
+        .argParser(parseTimeoutMs)
         .default(600_000, '10m'),
     )
     .action((stack: string, to: Optional, options: ReleaseOptions) =>
-      reporting(async () => (await load()).rollback(stack, to, options)),
+      runAndExit(async () => (await load()).rollback(stack, to, options)),
     );
 }

@@ -3,7 +3,7 @@ import type { StackApi } from '../../compose/stack-api.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { followFetch, hasEnded, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 import { aftermathOf } from './aftermath.ts';
-import { outcomeText, progressOf, say, showWarnings } from './follow.ts';
+import { outcomeText, progressOf, printLine, showWarnings } from './follow.ts';
 
 /** Shows how the nodes fetch the images of a release. Rejects if the release ends before it has changed the stack. */
 export async function untilApplied(
@@ -12,7 +12,7 @@ export async function untilApplied(
   id: string,
   detach: boolean | undefined,
 ): Promise<void> {
-  const narrator = new Narrator(say);
+  const narrator = new Narrator(printLine);
   for await (const release of followFetch(call, id, { detach })) {
     if (!release.Unapplied) return showWarnings('', release.Warnings?.map(printableLine));
     if (hasEnded(release))

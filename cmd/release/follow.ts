@@ -1,10 +1,10 @@
-import { isTunnelLost } from '../../client/ask-daemon.ts';
+import { isTunnelLost } from '../../client/daemon-request.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
-import { failureReport, type Named } from '../../compose/submit/failure.ts';
+import { failureReport, type NamedProgress } from '../../compose/submit/failure.ts';
 import { Narrator } from '../../compose/submit/narrator.ts';
 import type { StackApi } from '../../compose/stack-api.ts';
-import { withoutWrapping } from '../../compose/submit/stack-deploy.ts';
+import { shortenImageWarnings } from '../../compose/submit/stack-deploy.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { printableLine } from '../../domain/common/printable.ts';
@@ -13,13 +13,16 @@ import { HttpError } from '../../lib/http-error.ts';
 import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 import { aftermathOf } from './aftermath.ts';
 
-export const say = (line: string): boolean => process.stdout.write(`${printableLine(line)}\n`);
+export const printLine = (line: string): boolean =>
+  process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 
 /** Prints the docker CLI's and the daemon's warnings, except those about Traefik labels, which a deploy prints itself for all services. */
-export function showWarnings(said: string, warnings: readonly string[] = []): void {
-  const all = said + warnings.map((line) => `${line}\n`).join('');
-  process.stderr.write(withoutWrapping(all).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''));
+export function showWarnings(cliOutput: string, warnings: readonly string[] = []): void {
+  const all = cliOutput + warnings.map((line) => `${line}\n`).join('');
+  process.stderr.write(
+    shortenImageWarnings(all).replaceAll(/^.*the proxy ignores traefik.*\n/gm, ''),
+  );
 }
 
 export const exceedsRelease = (request: object): boolean =>
@@ -29,12 +32,12 @@ export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
 /** Returns a `call` that retries for up to `limitMs` while no manager responds, because an outage is not a failure of the release. */
-export function patiently({ call, stack }: StackApi, limitMs: number): ReleaseCall {
+export function retryingCall({ call, stack }: StackApi, limitMs: number): ReleaseCall {
   return (name, request) => {
-    const narrator = new Narrator(say);
+    const narrator = new Narrator(printLine);
     return retry(() => call(name, request), {
       limitMs,
-      mayPass: isUnavailable,
+      isRetryable: isUnavailable,
       onRetry: (error) => {
         if (isTunnelLost(error))
           throw new Error(
@@ -48,11 +51,13 @@ export function patiently({ call, stack }: StackApi, limitMs: number): ReleaseCa
 }
 
 function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Failure']>) {
-  const named = Services.map(({ Name, Text: text }): Named => [Name, { state: 'failed', text }]);
+  const named = Services.map(
+    ({ Name, Text: text }): NamedProgress => [Name, { state: 'failed', text }],
+  );
   return failureReport(api, What, named);
 }
 
-export const progressOf = ({ Progress }: ReleaseView): readonly Named[] =>
+export const progressOf = ({ Progress }: ReleaseView): readonly NamedProgress[] =>
   Progress.map(({ Name, State: state, Text: text }) => [Name, { state, text }]);
 
 export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseView): string =>
@@ -60,7 +65,7 @@ export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseV
 
 /** Shows the progress of a release. Rejects unless it succeeds. */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
-  const narrator = new Narrator(say);
+  const narrator = new Narrator(printLine);
   let [report, stepsShown] = ['', 0];
   for await (const release of followRelease(call, id)) {
     const { Outcome, Failure, Undone, Waiting } = release;
@@ -71,7 +76,7 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
       if (Outcome === 'failed' && !Undone) throw await failure(report);
       warn(`natswarm: ${report}`);
     }
-    for (const step of Undone?.Steps.slice(stepsShown) ?? []) say(step);
+    for (const step of Undone?.Steps.slice(stepsShown) ?? []) printLine(step);
     stepsShown = Undone?.Steps.length ?? 0;
     narrator.show(progressOf(release));
     if (Waiting) narrator.show([[api.stack, { state: 'waiting', text: Waiting }]]);

@@ -1,4 +1,4 @@
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { operationsAt } from '../../client/client.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { duration, releaseNote } from '../../dashboard/model/words.ts';
@@ -13,7 +13,7 @@ import { isConfirmed } from '../../client/confirm.ts';
 import { siteLines } from '../proxy/domains.ts';
 import { submitter } from './author.ts';
 import { untilApplied } from './fetch.ts';
-import { patiently, say, untilEnded, warn } from './follow.ts';
+import { retryingCall, printLine, untilEnded, warn } from './follow.ts';
 
 export interface ReleaseOptions {
   readonly host?: string;
@@ -97,16 +97,19 @@ export async function rollback(
   const api = new StackApi(await findHost(host), stack);
   if (!dryRun && !detach) await requireServiceHealth(api.call, stack);
   const plan = await api.call('release.rollback', { id: stack, to, ignoreImages, dryRun: true });
-  say(`Roll ${stack} back to release ${plan.Restores}:`);
+  printLine(`Roll ${stack} back to release ${plan.Restores}:`);
   for (const line of plan.Changes.length > 0 ? changeLines(plan.Changes) : ['No service changes.'])
-    say(line);
+    printLine(line);
   for (const line of plan.Warnings ?? []) warn(`Warning: ${printableLine(line)}`);
-  const asks = !dryRun && !force && process.stdin.isTTY;
-  if (dryRun || (asks && !(await isConfirmed('Volumes keep their present data.', 'roll back'))))
+  const shouldConfirm = !dryRun && !force && process.stdin.isTTY;
+  if (
+    dryRun ||
+    (shouldConfirm && !(await isConfirmed('Volumes keep their present data.', 'roll back')))
+  )
     return 'Nothing was changed.';
-  const look = `Run "natswarm release ls ${shellWord(stack)}" to check progress.`;
-  const interruption = new Interruption(`Interrupted. ${look}`);
-  const call = patiently(api, timeout);
+  const progressHint = `Run "natswarm release ls ${shellWord(stack)}" to check progress.`;
+  const interruption = new Interruption(`Interrupted. ${progressHint}`);
+  const call = retryingCall(api, timeout);
   const request = {
     id: stack,
     // With a number, a rollback that has nothing to undo would reset the scale.
@@ -119,9 +122,9 @@ export async function rollback(
     ...request,
     ...submitter(),
   });
-  interruption.enter(`The rollback continues in the background. ${look}`);
+  interruption.enter(`The rollback continues in the background. ${progressHint}`);
   await untilApplied(api, call, ID, detach);
-  if (detach) return `Release ${number} has begun. ${look}`;
+  if (detach) return `Release ${number} has begun. ${progressHint}`;
   await untilEnded(api, call, ID);
   const restored = number === plan.Restores ? '' : `, which restores ${plan.Restores}`;
   const done = `Stack ${stack} is running release ${number}${restored}.`;

@@ -3,7 +3,7 @@ import { compare } from '../../dashboard/model/tally.ts';
 import { silentNodesNote } from '../../dashboard/model/usage-words.ts';
 import { type Connection, verdictOf } from '../../dashboard/model/verdict.ts';
 import { duration } from '../../dashboard/model/words.ts';
-import type { Look } from './look.ts';
+import type { Selection } from './selection.ts';
 import {
   nodeRows,
   nodeTitles,
@@ -14,14 +14,14 @@ import {
   taskTitles,
 } from './rows.ts';
 import { clean, clip, inColumn, widthOf } from './text.ts';
-import type { SeenUsage } from './usage.ts';
+import type { UsageResult } from './usage.ts';
 
 /** The data that one frame of `natswarm top` shows. */
-export interface Seen {
+export interface Snapshot {
   readonly state: State;
   readonly connection: Connection;
   /** Absent until the first response. */
-  readonly usage?: SeenUsage | undefined;
+  readonly usage?: UsageResult | undefined;
 }
 
 /** The screen size in characters. Both values are `Infinity` without a terminal. */
@@ -46,23 +46,27 @@ const empty: Line = { text: '' };
 
 /** Renders the screen: problems, nodes, services or tasks, and key help. Without `selection`, it lists both services and tasks. */
 export function draw(
-  seen: Seen,
+  snapshot: Snapshot,
   size: Size,
-  { look, hasColours }: { readonly look?: Look; readonly hasColours: boolean },
+  { selection, hasColours }: { readonly selection?: Selection; readonly hasColours: boolean },
 ): readonly string[] {
-  const { state } = seen;
-  const keys = look === undefined ? [] : [keysOf(look)];
-  const room = Math.max(0, size.rows - keys.length);
-  const top = [verdictLine(seen), ...troubleLines(state, Math.floor(room / 3)), ...usageNote(seen)];
-  const nodes = chosen(nodeRows(state), look);
+  const { state } = snapshot;
+  const keys = selection === undefined ? [] : [keysOf(selection)];
+  const maxLines = Math.max(0, size.rows - keys.length);
+  const top = [
+    verdictLine(snapshot),
+    ...problemLines(state, Math.floor(maxLines / 3)),
+    ...usageNote(snapshot),
+  ];
+  const nodes = filterAndSort(nodeRows(state), selection);
   // the usage of a lost connection is outdated
-  const usage = seen.connection.kind === 'live' ? seen.usage?.overview : undefined;
-  const [titles, rows] = look?.showsTasks
-    ? [taskTitles, chosen(taskRows(usage), look)]
-    : [serviceTitles, chosen(serviceRows(state, usage), look)];
-  const tasks = look === undefined ? taskRows(usage) : [];
+  const usage = snapshot.connection.kind === 'live' ? snapshot.usage?.overview : undefined;
+  const [titles, rows] = selection?.showsTasks
+    ? [taskTitles, filterAndSort(taskRows(usage), selection)]
+    : [serviceTitles, filterAndSort(serviceRows(state, usage), selection)];
+  const tasks = selection === undefined ? taskRows(usage) : [];
   // two empty lines and two lines of titles
-  const rest = Math.max(0, room - top.length - 4);
+  const rest = Math.max(0, maxLines - top.length - 4);
   const forNodes = Math.min(nodes.length, Math.max(Math.ceil(rest / 2), rest - rows.length));
   const lines = [
     ...top,
@@ -71,16 +75,16 @@ export function draw(
     empty,
     ...table(titles, rows, rest - forNodes, size.columns),
     ...(tasks.length === 0 ? [] : [empty, ...table(taskTitles, tasks, rest, size.columns)]),
-  ].slice(0, room);
+  ].slice(0, maxLines);
   // the keys stay at the bottom
-  if (keys.length > 0) while (lines.length < room) lines.push(empty);
+  if (keys.length > 0) while (lines.length < maxLines) lines.push(empty);
   return [...lines, ...keys].slice(0, size.rows).map(({ text, colour }) => {
     const clipped = clip(text.trimEnd(), size.columns);
     return hasColours && colour ? `\x1b[${codes[colour]}m${clipped}\x1b[0m` : clipped;
   });
 }
 
-function verdictLine({ state, connection }: Seen): Line {
+function verdictLine({ state, connection }: Snapshot): Line {
   const { tone, title, more } = verdictOf({ state, connection, count: state.troubles.length });
   const isWrong = tone === 'wrong';
   const text = `${isWrong ? '✕' : '■'} ${title}${more === '' ? '' : `. ${more}`}`;
@@ -88,7 +92,7 @@ function verdictLine({ state, connection }: Seen): Line {
 }
 
 /** Explains why usage is missing. */
-function usageNote({ usage, connection }: Seen): readonly Line[] {
+function usageNote({ usage, connection }: Snapshot): readonly Line[] {
   if (usage === undefined || connection.kind !== 'live') return [];
   const text = usage.overview
     ? silentNodesNote(usage.overview)
@@ -97,10 +101,10 @@ function usageNote({ usage, connection }: Seen): readonly Line[] {
 }
 
 /** Renders two lines for each problem, as many as fit into `maxLines`. */
-function troubleLines({ troubles, at }: State, room: number): readonly Line[] {
-  const fitting = Math.floor(room / 2);
+function problemLines({ troubles, at }: State, maxLines: number): readonly Line[] {
+  const fitting = Math.floor(maxLines / 2);
   const shown =
-    troubles.length <= fitting ? troubles : troubles.slice(0, Math.floor((room - 1) / 2));
+    troubles.length <= fitting ? troubles : troubles.slice(0, Math.floor((maxLines - 1) / 2));
   const lines = shown.flatMap(({ title, what, since, why }): Line[] => {
     const age = since === undefined ? '' : `${gap}${duration(at - since)}`;
     return [
@@ -109,10 +113,15 @@ function troubleLines({ troubles, at }: State, room: number): readonly Line[] {
     ];
   });
   const left = troubles.length - shown.length;
-  return left === 0 || room < 1 ? lines : [...lines, { text: `  … ${left} more`, colour: 'dim' }];
+  return left === 0 || maxLines < 1
+    ? lines
+    : [...lines, { text: `  … ${left} more`, colour: 'dim' }];
 }
 
-function chosen(rows: readonly Row[], { search = '', sort = 'name' }: Partial<Look> = {}): Row[] {
+function filterAndSort(
+  rows: readonly Row[],
+  { search = '', sort = 'name' }: Partial<Selection> = {},
+): Row[] {
   const nameOf = ({ cells }: Row): string => cells[0] ?? '';
   const wanted = search.toLowerCase();
   return rows
@@ -126,10 +135,10 @@ function chosen(rows: readonly Row[], { search = '', sort = 'name' }: Partial<Lo
 function table(
   titles: readonly string[],
   rows: readonly Row[],
-  room: number,
+  maxLines: number,
   columns: number,
 ): readonly Line[] {
-  const shown = rows.length <= room ? rows : rows.slice(0, Math.max(0, room - 1));
+  const shown = rows.length <= maxLines ? rows : rows.slice(0, Math.max(0, maxLines - 1));
   const cells = [titles, ...shown.map((row) => row.cells)];
   const widths = titles.map((_, i) =>
     cells.reduce((most, row) => Math.max(most, widthOf(row[i] ?? '')), 0),
@@ -144,17 +153,17 @@ function table(
   return [
     { text: line(titles), colour: 'bold' },
     ...shown.map((row): Line => ({ text: line(row.cells), ...(row.isWrong && { colour: 'red' }) })),
-    ...(left === 0 || room < 1 ? [] : [{ text: `… ${left} more`, colour: 'dim' } as const]),
+    ...(left === 0 || maxLines < 1 ? [] : [{ text: `… ${left} more`, colour: 'dim' } as const]),
   ];
 }
 
 const isNumber = (title = ''): boolean => ['CPU', 'MEMORY', 'DISK', 'TASKS'].includes(title);
 
-function keysOf({ sort, search, isTyping, showsTasks }: Look): Line {
+function keysOf({ sort, search, isTyping, showsTasks }: Selection): Line {
   if (isTyping) return { text: `/${search}_   Enter apply   Esc show all` };
-  const narrow = search === '' ? '/ search' : `/ search: ${search}   Esc show all`;
+  const searchHelp = search === '' ? '/ search' : `/ search: ${search}   Esc show all`;
   return {
-    text: `q quit   s sort: ${sort}   t ${showsTasks ? 'services' : 'tasks'}   ${narrow}`,
+    text: `q quit   s sort: ${sort}   t ${showsTasks ? 'services' : 'tasks'}   ${searchHelp}`,
     colour: 'dim',
   };
 }

@@ -10,7 +10,7 @@ import { usageWords } from '../../dashboard/model/usage-words.ts';
 import { bytes, jobCountWords, percent, tagOf } from '../../dashboard/model/words.ts';
 import { cellState, type PageNode, type PageService } from '../../dashboard/model/protocol.ts';
 import type { ServiceUsage, UsageOverview } from '../../domain/monitoring/usage/overview.ts';
-import type { Sort } from './look.ts';
+import type { Sort } from './selection.ts';
 import { clean } from './text.ts';
 
 export interface Row {

@@ -26,14 +26,14 @@ export function widthOf(text: string): number {
 export function clip(text: string, columns: number): string {
   if (widthOf(text) <= columns) return text;
   if (columns < 1) return '';
-  let kept = '';
+  let prefix = '';
   let width = 0;
   for (const { segment } of graphemes.segment(text)) {
     width += columnsOf(segment);
     if (width > columns - 1) break;
-    kept += segment;
+    prefix += segment;
   }
-  return `${kept}…`;
+  return `${prefix}…`;
 }
 
 export function inColumn(text: string, columns: number, isNumber: boolean): string {

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { daemonCommand } from '../../client/host.ts';
-import { reporting } from '../reporting.ts';
+import { runAndExit } from '../reporting.ts';
 import type { VolumeOptions } from './options.ts';
 import type { VolumeCommand } from './run.ts';
 import { formatOption } from '../docker-compat.ts';
@@ -27,7 +27,7 @@ export function addVolumeCommands(program: Command): void {
   const add: Add = (verb, argument, description) =>
     daemonCommand(volume, `${verb} ${argument}`, description).action(
       (name: string | undefined, options: VolumeOptions) =>
-        reporting(async () =>
+        runAndExit(async () =>
           (await import('./run.ts')).runVolumeCommand(verb, name ?? '', options),
         ),
     );

@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs';
 import type { Client } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import type { VolumeSnapshot } from '../../domain/interface/operations/local-volume.ts';
-import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { sizeText, summaryText } from '../../domain/orchestration/volume-placement/overwrite.ts';
 import { utcTime } from '../../domain/common/words.ts';
 import type { VolumeOptions } from './options.ts';
@@ -23,7 +23,7 @@ export async function showSnapshot(
 }
 
 export const snapshotText = (volume: string, { ID, Size, Time }: VolumeSnapshot): string =>
-  `Snapshot ${ID.slice(0, 8)} of ${volumeWord(volume)}: ${sizeText(Size)}, taken ${utcTime(Date.parse(Time))}`;
+  `Snapshot ${ID.slice(0, 8)} of ${volumeDisplayName(volume)}: ${sizeText(Size)}, taken ${utcTime(Date.parse(Time))}`;
 
 /** Prints the size and age of the archive on standard input. A pipe has neither. */
 export function showArchive(): void {

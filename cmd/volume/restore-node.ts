@@ -6,15 +6,15 @@ import type {
   LocalVolumeCopy,
 } from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
-import { connected } from '../../domain/orchestration/volume-placement/mounts.ts';
+import { volumeDisplayName } from '../../domain/orchestration/volume-placement/directories.ts';
+import { connectedGroups } from '../../domain/orchestration/volume-placement/mounts.ts';
 import { sizeText } from '../../domain/orchestration/volume-placement/overwrite.ts';
 import { latestTogether, restorable } from '../../domain/volumes/backups/snapshots.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { isAbsentRepository } from '../../storage/volumes/restic.ts';
 import { restoreImages } from '../../workflows/recovery/images.ts';
 import { changeVolume, followTransfer, liveCopies } from '../../workflows/volume/follow.ts';
-import { targetsBeside } from '../../workflows/volume/move.ts';
+import { rankTargetNodes } from '../../workflows/volume/move.ts';
 import { showSnapshot, snapshotText } from './incoming.ts';
 import type { VolumeOptions } from './options.ts';
 
@@ -38,7 +38,9 @@ export async function restoreNode(
   if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite) {
     for (const { ID, Copies } of volumes.values()) {
       for (const { Size, State } of Copies.filter(isLost))
-        progress(`Volume ${volumeWord(ID)} on ${from}: ${sizeText(Size)}, currently ${State}`);
+        progress(
+          `Volume ${volumeDisplayName(ID)} on ${from}: ${sizeText(Size)}, currently ${State}`,
+        );
       await showSnapshot(client, ID, options);
     }
     throw new Error(
@@ -53,11 +55,11 @@ export async function restoreNode(
     const { Copies = [], BackupJob = [] } = volumes.get(name) ?? {};
     return [BackupJob, ...Copies.map(({ Users }) => Users)].flat();
   };
-  for (const names of connected([...volumes.keys()], tiesOf)) {
+  for (const names of connectedGroups([...volumes.keys()], tiesOf)) {
     const group = names.flatMap((name) => volumes.get(name) ?? []);
     const targets = options.to
       ? [options.to]
-      : await targetsBeside(client, copies[0]?.NodeID, group);
+      : await rankTargetNodes(client, copies[0]?.NodeID, group);
     failures.push(...(await restoreGroup(client, group, targets, options)));
   }
   if (failures.length > 0) throw new Error(failures.join('\n'));
@@ -75,7 +77,7 @@ async function restoreGroup(
 ): Promise<readonly string[]> {
   const failures: string[] = [];
   const fail = ({ ID }: LocalVolume, error: unknown): never[] => {
-    failures.push(`${volumeWord(ID)} was not restored: ${errorText(error)}`);
+    failures.push(`${volumeDisplayName(ID)} was not restored: ${errorText(error)}`);
     return [];
   };
   const lists = await Promise.all(
@@ -92,14 +94,14 @@ async function restoreGroup(
       const [home] = liveCopies(
         await followTransfer(
           client,
-          volumeWord(volume.ID),
-          await begin(client, volume, request, targets),
+          volumeDisplayName(volume.ID),
+          await beginRestore(client, volume, request, targets),
         ),
       );
       targets = [home?.NodeID ?? ''];
       const time = snapshot.Time.slice(0, 19).replace('T', ' ');
       process.stdout.write(
-        `Restored ${volumeWord(volume.ID)} on ${home?.Hostname}, as of ${time} UTC.\n`,
+        `Restored ${volumeDisplayName(volume.ID)} on ${home?.Hostname}, as of ${time} UTC.\n`,
       );
     } catch (error) {
       if (!overwrite) progress(snapshotText(volume.ID, snapshot));
@@ -132,13 +134,13 @@ async function snapshotsOf(
   if (snapshots.length > 0) return snapshots;
   throw new Error(
     listed.length > 0
-      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${shellWord(ID)} --to NODE", and load it after "natswarm volume release ${shellWord(volumeWord(ID))}"`
-      : `it has no backup. Start empty with "natswarm volume release ${shellWord(volumeWord(ID))}"`,
+      ? `its backup is a dump. Get it with "natswarm volume restore NEW --source ${shellWord(ID)} --to NODE", and load it after "natswarm volume release ${shellWord(volumeDisplayName(ID))}"`
+      : `it has no backup. Start empty with "natswarm volume release ${shellWord(volumeDisplayName(ID))}"`,
   );
 }
 
 /** Starts a restore on the first target that the swarm accepts, or rejoins an interrupted command's restore. Returns the transfer ID. */
-async function begin(
+async function beginRestore(
   client: Client,
   volume: LocalVolume,
   request: { readonly id: string },
@@ -148,6 +150,6 @@ async function begin(
   if (node === undefined) throw new Error('no other node is active');
   return changeVolume(client, 'volume.restore', { ...request, node }).catch((error: unknown) => {
     if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
-    return begin(client, volume, request, others);
+    return beginRestore(client, volume, request, others);
   });
 }

@@ -7,12 +7,12 @@ import { isLeaderless } from '../../domain/common/fault-reasons.ts';
 import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import {
-  volumeMeant,
-  volumeWord,
+  recordNameOf,
+  volumeDisplayName,
 } from '../../domain/orchestration/volume-placement/directories.ts';
 import { columns } from '../../lib/columns.ts';
 import { isConfirmed } from '../../client/confirm.ts';
-import { counting, importArchive, openArchive } from './archive.ts';
+import { withByteProgress, importArchive, openArchive } from './archive.ts';
 import { backUp, listSnapshots, verify } from './backup.ts';
 import {
   changeVolume,
@@ -64,7 +64,7 @@ const commands = {
   },
   async adopt(client, name, { node, copy }) {
     const id = await changeVolume(client, 'volume.adopt', { id: name, node, copy });
-    if (id !== volumeMeant(name)) await followTransfer(client, name, id);
+    if (id !== recordNameOf(name)) await followTransfer(client, name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
@@ -104,20 +104,20 @@ const hostsOf = ({ Copies }: LocalVolume): string =>
     .join(', ');
 
 function outcome(verb: string, volume: LocalVolume): string {
-  const hasKept = volume.Copies.some(({ State }) => State === 'replaced');
-  const kept = `\nThe replaced files are kept until you run "natswarm volume prune ${shellWord(volumeWord(volume.ID))}".`;
-  return `${verb} ${volumeWord(volume.ID)} on ${hostsOf(volume)}.${hasKept ? kept : ''}`;
+  const hasReplacedCopy = volume.Copies.some(({ State }) => State === 'replaced');
+  const pruneHint = `\nThe replaced files are kept until you run "natswarm volume prune ${shellWord(volumeDisplayName(volume.ID))}".`;
+  return `${verb} ${volumeDisplayName(volume.ID)} on ${hostsOf(volume)}.${hasReplacedCopy ? pruneHint : ''}`;
 }
 
 async function list(client: Client, prefix: string, { format }: VolumeOptions): Promise<string> {
   const volumes = (await client.call('volume.list', {})).filter(({ ID }) =>
-    [ID, volumeWord(ID)].some((name) => name.startsWith(prefix)),
+    [ID, volumeDisplayName(ID)].some((name) => name.startsWith(prefix)),
   );
   if (format === 'json') return JSON.stringify(volumes);
   const rows = volumes.map((volume) => {
     const { ID, Copies, Transfer, LastBackupAt } = volume;
     return [
-      volumeWord(ID),
+      volumeDisplayName(ID),
       hostsOf(volume) + (Transfer ? ` → ${Transfer.To}` : ''),
       liveCopies(volume).map(sizeOfCopy).join(', '),
       [...new Set(Copies.flatMap(({ Users }) => Users))].join(', '),
@@ -134,7 +134,7 @@ async function list(client: Client, prefix: string, { format }: VolumeOptions): 
       .flatMap(({ ID, Warnings, BackupError }) => [
         ...Warnings,
         ...(BackupError
-          ? [`the backup of volume ${volumeWord(ID)} has failed: ${BackupError}`]
+          ? [`the backup of volume ${volumeDisplayName(ID)} has failed: ${BackupError}`]
           : []),
       ])
       .map((text) => `Warning: ${text}`),
@@ -152,7 +152,7 @@ async function exportVolume(
 ): Promise<undefined> {
   if (process.stdout.isTTY) throw new Error('redirect the archive to a file or a pipe');
   const archive = await openArchive(client, name, { node, live: `${live}` });
-  await pipeline(counting(name, archive), process.stdout, { end: false }).catch(
+  await pipeline(withByteProgress(name, archive), process.stdout, { end: false }).catch(
     (error: unknown) => {
       throw new Error(`the archive is incomplete: ${errorText(error)}`);
     },

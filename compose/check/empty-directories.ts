@@ -10,7 +10,7 @@ import {
   directoriesIn,
   isWithin,
 } from '../../domain/orchestration/volume-placement/directories.ts';
-import type { Before } from './left-behind.ts';
+import type { PreDeployState } from './left-behind.ts';
 import { lastNodesOf, type PinTarget } from '../translate/pin.ts';
 import { isPlaceholder } from './placeholders.ts';
 import type { DirectoryVolume } from '../translate/portable-mounts.ts';
@@ -31,7 +31,7 @@ import { deployedAs } from '../translate/stateful.ts';
 /** Reports whether a directory on this machine has no data apart from ignored files, by the same rule as the nodes use. */
 export type HoldsNothing = (path: string, isIgnored?: typeof isPlaceholder) => Promise<boolean>;
 
-interface Swarm extends Before, PinTarget {
+interface Swarm extends PreDeployState, PinTarget {
   readonly holdsNothing: HoldsNothing;
 }
 
@@ -139,7 +139,7 @@ function projectMounts(
     mounts.flatMap((mount) => {
       const place = mount.read_only
         ? undefined
-        : (placeOf(mount) ?? besideProject(service, mount, swarm));
+        : (placeOf(mount) ?? siblingLocationOf(service, mount, swarm));
       if (place === undefined || excluded.some((dir) => isWithin(place.path, dir))) return [];
       return { ...place, service, target: mount.target ?? '' };
     }),
@@ -153,7 +153,7 @@ const deployedMounts = (service: ApiService | undefined) =>
  * Returns the location of a mount such as `../data` if the deployed service has it under another parent. Such a path is outside the
  * project, but differs between checkouts too.
  */
-function besideProject(
+function siblingLocationOf(
   service: string,
   mount: ComposeMount,
   swarm: Swarm,
@@ -194,10 +194,10 @@ function originsOf(
     if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
     const fitting = homes.filter(({ Users, FormerUsers = [], Available }) => {
       if (!isSamePath) return [...Users, ...FormerUsers].some((user) => own.has(user));
-      const isOfOtherStack = Users.some((user) => !own.has(user));
+      const belongsToOtherStack = Users.some((user) => !own.has(user));
       // A deployed service waits for the restore of a lost home.
       const awaitsRestore = !Available && Users.length > 0;
-      return !isOfOtherStack && !awaitsRestore;
+      return !belongsToOtherStack && !awaitsRestore;
     });
     return fitting.map((home) => originAt(record.Path ?? '', record, home, swarm));
   });

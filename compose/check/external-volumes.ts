@@ -1,12 +1,12 @@
 import { didYouMean } from '../../domain/common/nearest.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { mapped } from '../translate/kept-fields.ts';
-import type { Before } from './left-behind.ts';
+import { mapped } from '../translate/supported-fields.ts';
+import type { PreDeployState } from './left-behind.ts';
 import type { StackApi } from '../stack-api.ts';
 import type { ComposeProject } from '../translate/stack-file.ts';
 import type { DeployTarget } from '../translate/stateful.ts';
 
-const mountedBy = (services: Before['services']): readonly string[] =>
+const mountedBy = (services: PreDeployState['services']): readonly string[] =>
   services
     .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
     .flatMap(({ Source }) => Source ?? []);
@@ -40,7 +40,7 @@ export function withDeployedExternals(
 export async function refuseAbsentVolumes(
   api: Pick<StackApi, 'survey'>,
   { services = {}, volumes = {} }: ComposeProject,
-  before: Pick<Before, 'services' | 'tracked'>,
+  before: Pick<PreDeployState, 'services' | 'tracked'>,
 ): Promise<void> {
   const mounted = mountedBy(before.services);
   const external = Object.values(services)

@@ -16,7 +16,7 @@ import type { ComposeService } from '../translate/service.ts';
 import type { ComposeProject } from '../translate/stack-file.ts';
 
 /** The stack and the swarm's volumes before a deploy. */
-export interface Before {
+export interface PreDeployState {
   readonly stack: string;
   readonly services: readonly ApiService[];
   readonly tracked: readonly LocalVolume[];
@@ -44,7 +44,7 @@ const sourceOf = (stack: string, mount: ComposeMount): string =>
 function changedPaths(
   { volumes = [], deploy }: ComposeService,
   deployed: ApiService | undefined,
-  { stack, resolve }: Before,
+  { stack, resolve }: PreDeployState,
 ): readonly MountChange[] {
   const excluded = directoriesIn(deploy?.labels).filter(({ method }) => method === 'none');
   const wanted = volumes.flatMap((mount) =>
@@ -70,7 +70,7 @@ export const startsWithoutText = (
  */
 export function leftBehindWarnings(
   { services: wanted = {} }: ComposeProject,
-  before: Before,
+  before: PreDeployState,
 ): readonly string[] {
   const { stack, services, tracked, resolve } = before;
   const sourcesOf = ({ volumes = [] }: ComposeService): readonly string[] =>
@@ -86,14 +86,14 @@ export function leftBehindWarnings(
     // a new service with data may be a renamed one
     const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
     const changed = changedPaths(service, deployed, before);
-    const ofChanged = changed.map((change) => {
+    const changedWarnings = changed.map((change) => {
       const home = places
         .find(({ Path }) => Path === change.from)
         ?.Copies.find(({ State }) => State === 'live');
       return `Warning: ${changedMountText(name, change, home && ` on node ${home.Hostname}`)}.`;
     });
     const resolved = sourcesOf(service).map(resolve);
-    const ofDropped = places
+    const droppedWarnings = places
       .filter(
         ({ ID, Path = ID }) =>
           !changed.some(({ from }) => from === Path) && !resolved.includes(resolve(Path)),
@@ -113,6 +113,6 @@ export function leftBehindWarnings(
           return State === 'live' && user ? startsWithoutText(name, Path, Hostname, user) : [];
         });
       });
-    return [...ofChanged, ...ofDropped];
+    return [...changedWarnings, ...droppedWarnings];
   });
 }

@@ -1,7 +1,7 @@
 // Notes about Compose fields that are deployed unchanged, but behave differently in a swarm.
 import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
 import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
-import type { Note } from '../translate/kept-fields.ts';
+import type { Note } from '../translate/supported-fields.ts';
 import type { ComposeService, ComposeServices } from '../translate/service.ts';
 
 export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note: Note): void {
@@ -54,7 +54,7 @@ function namesKnownTo(
   services: ComposeServices,
 ): readonly (string | undefined)[] {
   const networksOf = ({ networks = { default: null } }: ComposeService) => networks;
-  const ofPeers = Object.entries(services).flatMap(([name, peer]) =>
+  const peerNames = Object.entries(services).flatMap(([name, peer]) =>
     Object.entries(networksOf(peer))
       .filter(([network]) => network in networksOf(service))
       .flatMap(([, use]) => [
@@ -66,7 +66,7 @@ function namesKnownTo(
       ]),
   );
   return [
-    ...ofPeers,
+    ...peerNames,
     ...(service.links ?? []).map((link) => link.split(':')[1]),
     ...(service.extra_hosts ?? []).map((line) => line.split(/[=:]/)[0]),
   ];

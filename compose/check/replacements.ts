@@ -6,7 +6,7 @@
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import type { Labels, ServiceSpec } from '../../domain/model/spec.ts';
 import { devicesOf } from '../../domain/spec/labels/access.ts';
-import type { Fields } from '../translate/kept-fields.ts';
+import type { Fields } from '../translate/supported-fields.ts';
 import type { FileUse } from '../read/printed-forms.ts';
 import { isMetadataFile } from '../read/project-files.ts';
 import type { StackApi } from '../stack-api.ts';

@@ -1,7 +1,10 @@
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { limits } from '../../domain/common/limits.ts';
-import { isWithin, keepers } from '../../domain/orchestration/volume-placement/directories.ts';
+import {
+  isWithin,
+  gitPlaceholderFiles,
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import { counted } from '../../domain/common/words.ts';
 import { type FileIds, presentIds, trackedFiles, untrackedPaths } from '../read/git-files.ts';
 import type { DirectoryVolume } from '../translate/portable-mounts.ts';
@@ -30,7 +33,7 @@ const fingerprintOfAll = (files: FileIds): string =>
 
 /** Reports whether services get the file from the volume, and so could miss a change to it. */
 const isContent = ({ separate = [] }: Source, path: string): boolean =>
-  !keepers.has(basename(path)) &&
+  !gitPlaceholderFiles.has(basename(path)) &&
   !isMetadataFile(path, () => false) &&
   !separate.some((other) => isWithin(path, other));
 
@@ -44,10 +47,10 @@ export async function seedOf(source: Source): Promise<Seed | undefined> {
   const untracked = (await untrackedPaths(source.dir, 'unignored')).filter((path) =>
     isContent(source, path),
   );
-  const room = limits.seedFilesMax - tracked.size;
+  const freeSlots = limits.seedFilesMax - tracked.size;
   // The first commit of a large directory would count as a change, so the seed waits for it.
-  if (tracked.size === 0 && untracked.length > room) return undefined;
-  const others = await presentIds(source.dir, untracked.slice(0, room));
+  if (tracked.size === 0 && untracked.length > freeSlots) return undefined;
+  const others = await presentIds(source.dir, untracked.slice(0, freeSlots));
   return [
     ...[...tracked].map((file) => fingerprint('t', file)),
     ...[...others].map((file) => fingerprint('u', file)),

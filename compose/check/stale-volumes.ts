@@ -34,11 +34,15 @@ export async function settledVolumes(
     Absent ? ID : [],
   );
   if (deleted.length === 0) return tracked;
-  const look = async (): Promise<readonly LocalVolume[] | undefined> => {
+  const checkNoticed = async (): Promise<readonly LocalVolume[] | undefined> => {
     const volumes = await api.call('volume.list', {});
     return unusedIn(volumes).some((name) => deleted.includes(name)) ? undefined : volumes;
   };
-  return waitFor(`the swarm to notice the deletion of ${listed(deleted)}`, look, deletionNoticedS);
+  return waitFor(
+    `the swarm to notice the deletion of ${listed(deleted)}`,
+    checkNoticed,
+    deletionNoticedS,
+  );
 }
 
 /** The seeds that a deploy has to record, by volume name. A seed fingerprints the files with which a volume was filled. */

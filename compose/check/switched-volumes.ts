@@ -8,13 +8,13 @@ import {
   changedMountText,
 } from '../../domain/volumes/discovery/directory-checks.ts';
 import { cleanPath } from '../../domain/orchestration/volume-placement/directories.ts';
-import { type Before, startsWithoutText } from './left-behind.ts';
+import { type PreDeployState, startsWithoutText } from './left-behind.ts';
 import { directoryVolumePrefix } from '../translate/portable-mounts.ts';
 import { pathOfMount } from '../read/project-path.ts';
 import type { ComposeService } from '../translate/service.ts';
-import { type ComposeProject, withoutUsualNames } from '../translate/stack-file.ts';
+import { type ComposeProject, withoutDefaultNames } from '../translate/stack-file.ts';
 
-type Swarm = Pick<Before, 'stack' | 'services' | 'tracked'>;
+type Swarm = Pick<PreDeployState, 'stack' | 'services' | 'tracked'>;
 
 interface NamedMount {
   readonly Source: string;
@@ -24,7 +24,7 @@ interface NamedMount {
 /** Returns a warning for each volume that a service has written to and stops mounting, unless its replacement is known to have data. */
 export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
   const { stack, services, tracked } = swarm;
-  const { services: wanted = {}, volumes = {} } = withoutUsualNames(project);
+  const { services: wanted = {}, volumes = {} } = withoutDefaultNames(project);
   const mountsOf = ({ volumes: mounts = [] }: ComposeService): readonly NamedMount[] =>
     mounts.flatMap((mount) => {
       const { type, source, target: Target = '' } = mount;
@@ -43,13 +43,13 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
       ? namedVolumesOf(deployed, swarm)
       : dropped.flatMap((one) => [
           ...namedVolumesOf(one, swarm),
-          ...keptVolumesOf(one, mounts, swarm),
+          ...anonymousVolumesOf(one, mounts, swarm),
         ]);
     const earlier = written.filter(
       ({ Source }) => !mounts.some((mount) => mount.Source === Source),
     );
     const changes = changedMounts(earlier, mounts);
-    const ofChanged = changes
+    const changedWarnings = changes
       .filter(({ to }) => !hasHome(tracked, to))
       .map((change) => {
         const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
@@ -62,7 +62,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
           startsWithoutText(name, Source, Hostname, own),
         ),
       );
-    return [...new Set([...ofChanged, ...unmounted])];
+    return [...new Set([...changedWarnings, ...unmounted])];
   });
 }
 
@@ -88,7 +88,7 @@ function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonl
 }
 
 /** Returns a dropped service's anonymous volumes at the targets of `wanted`. For an updated service, the leader warns about them. */
-function keptVolumesOf(
+function anonymousVolumesOf(
   service: ApiService,
   wanted: readonly NamedMount[],
   { tracked }: Swarm,

@@ -1,4 +1,4 @@
-import type { Fields } from '../translate/kept-fields.ts';
+import type { Fields } from '../translate/supported-fields.ts';
 import type { NetworkDrift } from './network-drift.ts';
 import { orphanWarnings } from './orphans.ts';
 import { prunedServices } from '../submit/parts.ts';

@@ -5,10 +5,10 @@ import type { ApiMount, ApiService } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isTemplate } from '../../domain/spec/template/template.ts';
 import { serverAddressIn } from '../../domain/volumes/discovery/devices.ts';
-import { mapped } from '../translate/kept-fields.ts';
+import { mapped } from '../translate/supported-fields.ts';
 import { escaped } from '../read/project-files.ts';
 import type { StackApi } from '../stack-api.ts';
-import { type ComposeProject, withoutUsualNames } from '../translate/stack-file.ts';
+import { type ComposeProject, withoutDefaultNames } from '../translate/stack-file.ts';
 
 type DriverConfig = NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
 
@@ -39,7 +39,7 @@ export async function deviceChanges(
     services.flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? []),
     ({ Source }) => Source,
   );
-  const volumes = Object.entries(withoutUsualNames(project).volumes ?? {}).flatMap(
+  const volumes = Object.entries(withoutDefaultNames(project).volumes ?? {}).flatMap(
     ([key, volume]) => {
       const options = mapped(volume?.driver_opts ?? {}, (text) => text.replaceAll('$$', '$'));
       const name = volume?.name ?? `${api.stack}_${key}`;

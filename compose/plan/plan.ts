@@ -2,8 +2,8 @@ import { startPeriodAdvice } from '../translate/new-defaults.ts';
 import {
   type SpecImage,
   withImage,
-  withKeptDigest,
-} from '../../domain/orchestration/images/kept-digest.ts';
+  withPreservedDigest,
+} from '../../domain/orchestration/images/preserved-digest.ts';
 import type { ContentChange } from '../../domain/model/dependency.ts';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
@@ -59,7 +59,9 @@ export function planRow(
     try {
       const before = verb === 'create' ? undefined : specOf(found?.Spec, '', networks);
       const image = images?.get(name);
-      const resolved = image ? withImage(body, image) : withKeptDigest(body, found?.Spec)?.spec;
+      const resolved = image
+        ? withImage(body, image)
+        : withPreservedDigest(body, found?.Spec)?.spec;
       const spec = specOf(resolved ?? body, step.apiVersion, networks);
       checkServiceSpec(spec, before);
       checkServiceLabelNames(spec, before);

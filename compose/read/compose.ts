@@ -64,7 +64,7 @@ export async function findCompose(): Promise<Program> {
 }
 
 /** Arguments that print the project. The consistency check is off, because swarm services may combine container_name and replicas. */
-const print = ['config', '--format', 'json', '--no-consistency'];
+const printConfigArgs = ['config', '--format', 'json', '--no-consistency'];
 
 /** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
 export async function readProject(
@@ -80,7 +80,9 @@ export async function readProject(
     ...profile.flatMap((one) => ['--profile', one]),
     ...(name === undefined ? [] : ['--project-name', composeName(name)]),
   ];
-  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...print], { input });
+  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...printConfigArgs], {
+    input,
+  });
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
@@ -89,26 +91,26 @@ export async function readProject(
       const outcome = await run(compose, [...common, ...args], { input });
       return outcome.code === 0 ? (JSON.parse(outcome.stdout) as ComposeProject) : undefined;
     };
-    let all = await read(...chosen, '--all-resources', ...print);
+    let all = await read(...chosen, '--all-resources', ...printConfigArgs);
     if (all === undefined) {
       // Compose 2.26 prints unused secrets only without interpolation, so a second project has to use them.
       const named = [...chosen, '--project-name', project.name ?? ''];
-      const raw = await read(...named, ...print, '--no-interpolate');
+      const raw = await read(...named, ...printConfigArgs, '--no-interpolate');
       const using = join(scratchDir, 'secrets.json');
       writeFileSync(using, JSON.stringify(usingRouteSecrets(project, raw?.secrets, projectDir)));
-      all = await read('--project-directory', projectDir, '--file', using, ...print);
+      all = await read('--project-directory', projectDir, '--file', using, ...printConfigArgs);
     }
     project = withRouteSecrets(project, { ...all?.secrets, ...project.secrets });
   }
   const variables = variablesOf(project);
   if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
   // Compose does not print these values, but it fills them into any file of the same folder
-  const asked = join(scratchDir, 'values.json');
+  const valuesFile = join(scratchDir, 'values.json');
   const texts = variables.map((one) => [one, `\${${one}?a secret or config needs it}`]);
-  const question = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
-  writeFileSync(asked, JSON.stringify(question));
-  const place = ['--project-directory', projectDir, '--file', asked];
-  const filled = await run(compose, [...common, ...place, ...print]);
+  const valuesProject = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
+  writeFileSync(valuesFile, JSON.stringify(valuesProject));
+  const place = ['--project-directory', projectDir, '--file', valuesFile];
+  const filled = await run(compose, [...common, ...place, ...printConfigArgs]);
   if (filled.code !== 0) throw new Error(filled.stderr.split('\n').flatMap(plainLine).join('\n'));
   const { 'x-values': values } = JSON.parse(filled.stdout) as {
     readonly 'x-values': Readonly<Record<string, string>>;
@@ -154,16 +156,16 @@ function plainLine(line: string): readonly string[] {
 }
 
 /** Returns Compose's error message, extended with the searched directory or the offending line. */
-const plainError = (said: string, code: number | null): string =>
-  said.replace(
+const plainError = (output: string, code: number | null): string =>
+  output.replace(
     'no configuration file provided: not found',
     `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,
-  ) + lineIn(said) || `docker compose config exited with code ${code}`;
+  ) + lineIn(output) || `docker compose config exited with code ${code}`;
 
 /** Quotes the line that a parse error refers to, with tabs and non-breaking spaces made visible. Returns '' if there is none. */
-function lineIn(said: string): string {
-  const file = /failed to parse (\/.+?): /.exec(said)?.[1];
-  const number = Number(/ at L(\d+)|line (\d+): (?!line)/.exec(said)?.slice(1).find(Boolean));
+function lineIn(output: string): string {
+  const file = /failed to parse (\/.+?): /.exec(output)?.[1];
+  const number = Number(/ at L(\d+)|line (\d+): (?!line)/.exec(output)?.slice(1).find(Boolean));
   const line = file && existsSync(file) && readFileSync(file, 'utf8').split('\n')[number - 1];
   if (!line) return '';
   const visible = JSON.stringify(line.trimEnd()).replaceAll('\u00a0', '\\u00a0');

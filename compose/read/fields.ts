@@ -180,7 +180,7 @@ const table = new Map(Object.entries(places).map(([place, row]) => [place, field
 export const fieldsOf = (place: string): ReadonlyMap<string, Field> | undefined => table.get(place);
 
 /** Reports whether the section's keys are user-chosen names, such as those of services or networks. */
-export const hasNames = (place: string): boolean => table.has(below(place, '*'));
+export const hasNames = (place: string): boolean => table.has(childPath(place, '*'));
 
-export const below = (place: string, name: string): string =>
+export const childPath = (place: string, name: string): string =>
   place === '' ? name : `${place}.${name}`;

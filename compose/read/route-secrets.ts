@@ -1,7 +1,7 @@
 // HTTP routes refer to secrets in labels, where Docker Compose does not look, so it drops them as unused. This module adds them back.
 import type { Labels } from '../../domain/model/spec.ts';
 import { httpLabels, withoutRouteName } from '../../domain/spec/labels/http.ts';
-import { mapped } from '../translate/kept-fields.ts';
+import { mapped } from '../translate/supported-fields.ts';
 import type { ComposeProject } from '../translate/stack-file.ts';
 
 const namesSecret = (label: string): boolean =>

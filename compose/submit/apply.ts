@@ -3,14 +3,14 @@ import type { ApiService } from '../../domain/model/docker-api.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import { renewContents } from './contents.ts';
-import { converged } from './convergence.ts';
-import type { Fields } from '../translate/kept-fields.ts';
+import { waitForConvergence } from './convergence.ts';
+import type { Fields } from '../translate/supported-fields.ts';
 import { partsOf, prunedServices, routeTakers } from './parts.ts';
-import { rollBack, type StackBefore, stackBefore, suspend } from './rollback.ts';
+import { rollBack, type StackSnapshot, snapshotStack, suspend } from './rollback.ts';
 import type { StackApi } from '../stack-api.ts';
 
 /** The time limit for rolling back a failed deploy, ms. */
-const waitMs = 600_000;
+const rollbackTimeoutMs = 600_000;
 
 export interface ApplyOptions {
   readonly prune?: boolean;
@@ -19,7 +19,7 @@ export interface ApplyOptions {
   readonly rollbackOnFailure?: boolean;
 }
 
-interface Applying extends ApplyOptions {
+interface ApplyContext extends ApplyOptions {
   readonly send: (part: Fields) => Promise<void>;
   /** Checks the running stack from outside. Resolves with lines for the user; a rejection fails the deploy. */
   readonly verify: () => Promise<readonly string[]>;
@@ -27,7 +27,7 @@ interface Applying extends ApplyOptions {
   readonly removeFiles: () => void;
   /** Sets the message to print on Ctrl+C. `hold` also defers the interruption until the next step. */
   readonly interruption: Readonly<Record<'hold' | 'enter', (message: string) => void>>;
-  readonly say: (line: string) => void;
+  readonly printLine: (line: string) => void;
   readonly warn: (line: string) => void;
 }
 
@@ -35,11 +35,11 @@ interface Applying extends ApplyOptions {
 export async function applyStack(
   api: StackApi,
   content: Fields,
-  options: Applying,
+  options: ApplyContext,
 ): Promise<readonly string[]> {
-  const { send, removeFiles, interruption, detach, rollbackOnFailure, say, warn } = options;
+  const { send, removeFiles, interruption, detach, rollbackOnFailure, printLine, warn } = options;
   const { stack } = api;
-  const before = rollbackOnFailure === true ? await stackBefore(api) : undefined;
+  const before = rollbackOnFailure === true ? await snapshotStack(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
   const parts = partsOf(content, await routeTakers(api, content));
   let lines: readonly string[];
@@ -49,18 +49,18 @@ export async function applyStack(
     const prune = (service: ApiService): Promise<void> =>
       before === undefined ? remove(api, service, options) : suspend(api, service);
     // Services with routes are pruned last, so that a route always has a service. Those with ports go first, to free the ports.
-    const isLast = ({ Spec }: ApiService): boolean =>
+    const isPrunedLast = ({ Spec }: ApiService): boolean =>
       httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
-    for (const service of pruned.filter((one) => !isLast(one))) await prune(service);
+    for (const service of pruned.filter((one) => !isPrunedLast(one))) await prune(service);
     for (const part of parts) await send({ ...part, secrets });
-    for (const service of pruned.filter(isLast)) await prune(service);
+    for (const service of pruned.filter(isPrunedLast)) await prune(service);
     // secrets must not stay on the disk while the command waits
     removeFiles();
     interruption.enter(
       `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${shellWord(stack)}" to check progress.`,
     );
     if (detach === true) return [];
-    await converged(api, options.timeout, say, { ignored: pruned });
+    await waitForConvergence(api, options.timeout, printLine, { ignored: pruned });
     lines = await options.verify();
   } catch (error) {
     if (before === undefined) throw error;
@@ -75,10 +75,10 @@ export async function applyStack(
 async function remove(
   api: StackApi,
   { ID, Spec }: ApiService,
-  { say, warn }: Applying,
+  { printLine, warn }: ApplyContext,
 ): Promise<void> {
-  say(`Removing service ${Spec.Name}`);
-  const reply = await api.ask<{ readonly Warnings?: readonly string[] }>(
+  printLine(`Removing service ${Spec.Name}`);
+  const reply = await api.sendRequest<{ readonly Warnings?: readonly string[] }>(
     'DELETE',
     `/services/${ID}`,
   );
@@ -86,9 +86,13 @@ async function remove(
 }
 
 /** Rolls the stack back, waits until the failed deploy's tasks have stopped, and resolves with a description of the outcome. */
-async function undo(api: StackApi, before: StackBefore, { say }: Applying): Promise<string> {
-  const failures = await rollBack(api, before, say);
-  await converged(api, waitMs, say, { isRollback: true });
+async function undo(
+  api: StackApi,
+  before: StackSnapshot,
+  { printLine }: ApplyContext,
+): Promise<string> {
+  const failures = await rollBack(api, before, printLine);
+  await waitForConvergence(api, rollbackTimeoutMs, printLine, { isRollback: true });
   return failures.length === 0
     ? `${api.stack} was rolled back`
     : [`${api.stack} was only partly rolled back:`, ...failures].join('\n  ');

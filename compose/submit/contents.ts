@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { ApiObject } from '../../domain/model/docker-api.ts';
 import { isRecord } from '../../domain/common/same-data.ts';
-import { keptSecretWarning } from '../../domain/releases/secret-values.ts';
-import type { Fields } from '../translate/kept-fields.ts';
+import { rotatedSecretWarning } from '../../domain/releases/secret-values.ts';
+import type { Fields } from '../translate/supported-fields.ts';
 import type { StackApi } from '../stack-api.ts';
 
 export const rotations = { secrets: 'secret.rotate', configs: 'config.rotate' } as const;
@@ -30,7 +30,7 @@ export async function renewContents(
       const request = { spec: { Name: name, Data }, noRoll: true, keep, deploy: true };
       const { Kept } = await api.call(rotations[noun], request);
       if (!Kept) continue;
-      warn(keptSecretWarning(String(name)));
+      warn(rotatedSecretWarning(String(name)));
       secrets[key] = { name, external: true };
     }
   }

@@ -2,7 +2,7 @@ import { poll } from '../../client/wait.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { StackApi } from '../stack-api.ts';
 import { userMessage } from '../../client/user-message.ts';
-import { failureReport, type Named } from './failure.ts';
+import { failureReport, type NamedProgress } from './failure.ts';
 import { Narrator } from './narrator.ts';
 
 /** How long a result must last before it counts, ms. As in the docker CLI: an update may begin late, or a task may exit soon. */
@@ -17,13 +17,13 @@ interface Goal {
 }
 
 /** Waits until all of the stack's services have converged. Rejects if one fails, or has not converged after `limitMs`. */
-export async function converged(
+export async function waitForConvergence(
   api: StackApi,
   limitMs: number,
-  say: (line: string) => void,
+  printLine: (line: string) => void,
   goal: Goal,
 ): Promise<void> {
-  const narrator = new Narrator(say);
+  const narrator = new Narrator(printLine);
   let result = '';
   let [since, last, end] = [Date.now(), Date.now(), Date.now() + limitMs];
   await poll(async () => {
@@ -51,7 +51,7 @@ export async function converged(
 async function progress(
   api: StackApi,
   { isRollback = false, service, ignored = [] }: Goal,
-): Promise<{ readonly all: readonly Named[]; readonly isDraining: boolean }> {
+): Promise<{ readonly all: readonly NamedProgress[]; readonly isDraining: boolean }> {
   try {
     const request = { stack: api.stack, service, isRollback };
     const { Services, StoppingNodes = [] } = await api.call('service.health', request);
@@ -59,9 +59,14 @@ async function progress(
     return {
       all: [
         ...awaited.map(
-          ({ Name, Progress }): Named => [Name, { state: Progress.State, text: Progress.Text }],
+          ({ Name, Progress }): NamedProgress => [
+            Name,
+            { state: Progress.State, text: Progress.Text },
+          ],
         ),
-        ...StoppingNodes.map((name): Named => [name, { state: 'waiting', text: 'stopping tasks' }]),
+        ...StoppingNodes.map(
+          (name): NamedProgress => [name, { state: 'waiting', text: 'stopping tasks' }],
+        ),
       ],
       isDraining: Services.some(({ IsDraining }) => IsDraining),
     };

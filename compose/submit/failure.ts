@@ -12,7 +12,7 @@ import type { ServiceProgress } from '../../domain/releases/progress.ts';
 import { failedCheckOf } from './health-output.ts';
 import type { StackApi } from '../stack-api.ts';
 
-export type Named = readonly [name: string, ServiceProgress];
+export type NamedProgress = readonly [name: string, ServiceProgress];
 
 /** Prefixes a text with a service's name, unless it starts with it. Texts about routes do, because a site has several services. */
 export const namedLine = (name: string, text: string): string =>
@@ -83,7 +83,7 @@ async function healthLines(
 export async function failureReport(
   api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
   outcome: string,
-  services: readonly Named[],
+  services: readonly NamedProgress[],
 ): Promise<string> {
   // the report is needed most when the swarm does not respond
   const [known, tasks] = await Promise.all([
@@ -98,7 +98,7 @@ export async function failureReport(
     isListed(peer.Spec.Name) &&
     quorumOf(peer.Spec) === quorumOf(Spec) &&
     ownTasks(peer, tasks).length > 0;
-  const isBlocked = ([name]: Named): boolean => {
+  const isBlocked = ([name]: NamedProgress): boolean => {
     const service = serviceOf(name);
     if (service && isMemberSpec(service.Spec) && ownTasks(service, tasks).length === 0)
       return known.some((peer) => hasTriedFirst(peer, service));

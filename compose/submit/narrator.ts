@@ -1,41 +1,41 @@
-import { type Named, namedLine } from './failure.ts';
+import { type NamedProgress, namedLine } from './failure.ts';
 
 /** The longest time without output, ms. CI systems kill jobs that stay silent for long. */
 const silenceMsMax = 30_000;
 
 /** Prints the progress of services when it changes. */
 export class Narrator {
-  readonly #say: (line: string) => void;
+  readonly #printLine: (line: string) => void;
   readonly #last = new Map<string, string>();
-  readonly #said = new Set<string>();
+  readonly #printed = new Set<string>();
   readonly #start = Date.now();
-  #saidAt = this.#start;
+  #printedAt = this.#start;
 
-  constructor(say: (line: string) => void) {
-    this.#say = say;
+  constructor(printLine: (line: string) => void) {
+    this.#printLine = printLine;
   }
 
   get waited(): string {
     return `${Math.round((Date.now() - this.#start) / 1_000)} s`;
   }
 
-  show(all: readonly Named[]): void {
+  show(all: readonly NamedProgress[]): void {
     for (const [name, { state, text }] of all) {
       const line = namedLine(name, text);
       // A task that is retried cycles through the same states, so each waiting line is printed only once.
       const isKnown =
-        this.#last.get(name) === line || (state === 'waiting' && this.#said.has(line));
-      if (!isKnown) this.#tell(line);
+        this.#last.get(name) === line || (state === 'waiting' && this.#printed.has(line));
+      if (!isKnown) this.#print(line);
       this.#last.set(name, line);
-      this.#said.add(line);
+      this.#printed.add(line);
     }
     const open = all.flatMap(([name, { state }]) => (state === 'done' ? [] : name));
-    if (open.length > 0 && Date.now() - this.#saidAt >= silenceMsMax)
-      this.#tell(`after ${this.waited} still waiting for ${open.join(', ')}`);
+    if (open.length > 0 && Date.now() - this.#printedAt >= silenceMsMax)
+      this.#print(`after ${this.waited} still waiting for ${open.join(', ')}`);
   }
 
-  #tell(line: string): void {
-    this.#say(line);
-    this.#saidAt = Date.now();
+  #print(line: string): void {
+    this.#printLine(line);
+    this.#printedAt = Date.now();
   }
 }

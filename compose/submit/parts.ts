@@ -2,7 +2,7 @@ import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import { jobBefore } from '../../domain/spec/labels/gate.ts';
-import type { Fields } from '../translate/kept-fields.ts';
+import type { Fields } from '../translate/supported-fields.ts';
 import type { ComposeServices } from '../translate/service.ts';
 import type { StackApi } from '../stack-api.ts';
 
@@ -47,6 +47,6 @@ export async function routeTakers(api: StackApi, stack: Fields): Promise<readonl
 
 /** Returns the deployed services that the stack no longer defines. Docker's `--prune` is not used: it would remove the other parts too. */
 export async function prunedServices(api: StackApi, stack: Fields): Promise<readonly ApiService[]> {
-  const kept = new Set(servicesOf(stack).map(([name]) => `${api.stack}_${name}`));
-  return (await api.list<ApiService>('services')).filter(({ Spec }) => !kept.has(Spec.Name));
+  const defined = new Set(servicesOf(stack).map(([name]) => `${api.stack}_${name}`));
+  return (await api.list<ApiService>('services')).filter(({ Spec }) => !defined.has(Spec.Name));
 }

@@ -11,13 +11,13 @@ const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
 const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
 
 /** A snapshot of the stack before the deploy. */
-export interface StackBefore {
+export interface StackSnapshot {
   readonly services: readonly ApiService[];
   /** IDs of its secrets, configs and networks, by `noun/name`. */
   readonly others: ReadonlyMap<string, string>;
 }
 
-export async function stackBefore(api: StackApi): Promise<StackBefore> {
+export async function snapshotStack(api: StackApi): Promise<StackSnapshot> {
   const services = await api.list<ApiService>('services');
   const lists = await Promise.all(
     contents.map(async (noun) =>
@@ -35,7 +35,7 @@ const update = (
   spec: object,
   query = '',
 ): Promise<void> =>
-  api.ask('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
+  api.sendRequest('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
 
 /**
  * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
@@ -58,13 +58,13 @@ const isSameSpec = (spec: ApiService['Spec'], other: ApiService['Spec'] | undefi
 /** Restores the stack's services, secrets and configs, and removes what is new. Resolves with the steps that failed. */
 export async function rollBack(
   api: StackApi,
-  before: StackBefore,
-  say: (line: string) => void,
+  before: StackSnapshot,
+  printLine: (line: string) => void,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
   const step = (name: string, result: string, work: Promise<unknown>): Promise<unknown> =>
     work.then(
-      () => say(`${name}: ${result}`),
+      () => printLine(`${name}: ${result}`),
       (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
     );
   const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
@@ -75,7 +75,8 @@ export async function rollBack(
     (a, b) => rank(a) - rank(b),
   )) {
     const spec = old.get(ID);
-    if (spec === undefined) await step(Spec.Name, 'removed', api.ask('DELETE', `/services/${ID}`));
+    if (spec === undefined)
+      await step(Spec.Name, 'removed', api.sendRequest('DELETE', `/services/${ID}`));
     else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
   }
   for (const noun of contents)
@@ -105,4 +106,4 @@ async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Pro
 
 /** Deletes an object, retrying for 30 s, because a network stays in use until the last task of the removed services has exited. */
 const remove = (api: StackApi, path: string): Promise<void> =>
-  retry(() => api.ask('DELETE', path), { limitMs: 30_000, mayPass: anyError });
+  retry(() => api.sendRequest('DELETE', path), { limitMs: 30_000, isRetryable: anyError });

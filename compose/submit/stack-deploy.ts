@@ -63,11 +63,11 @@ export function lookupProgress(write: (line: string) => void): NodeJS.Timeout {
 }
 
 /** Shortens the docker CLI's five-line warnings about images that no registry has to one line. Omits images the daemon warned about. */
-export function withoutWrapping(said: string): string {
+export function shortenImageWarnings(output: string): string {
   const warning =
     /image (\S+) could not be accessed on a registry to record\s+its digest\.[^]*?versions of the image\.\n*/g;
-  const rest = said.replaceAll(warning, '');
-  const images = [...new Set(Array.from(said.matchAll(warning), ([, image]) => image))]
+  const rest = output.replaceAll(warning, '');
+  const images = [...new Set(Array.from(output.matchAll(warning), ([, image]) => image))]
     .filter((image) => !rest.includes(`image ${image} `))
     .join(', ');
   const line = `image ${images} was not found in a registry, or its registry is unavailable; nodes use a local copy or fetch it from another node\n`;

@@ -19,12 +19,12 @@ export async function submissionOf(
   daemon: DaemonHost,
   stack: string,
   options: StackDeployOptions,
-): Promise<{ readonly submission: Submission; readonly said: string }> {
+): Promise<{ readonly submission: Submission; readonly cliOutput: string }> {
   const rehearsal = new Rehearsal(daemon, options.expectedReads, hasOwnDriver);
-  const said = await rehearsal.record((host) =>
+  const cliOutput = await rehearsal.record((host) =>
     stackDeploy(host, stack, { ...options, prune: false }, 'progress'),
   );
-  return { submission: withResolveImage(submissionIn(stack, rehearsal.steps), options), said };
+  return { submission: withResolveImage(submissionIn(stack, rehearsal.steps), options), cliOutput };
 }
 
 /** Adds the `--resolve-image` mode to each service, so that the manager can recognize a failed lookup by the missing digest. */
@@ -44,10 +44,10 @@ export async function rehearse(
   daemon: DaemonHost,
   stack: string,
   options: StackDeployOptions,
-): Promise<{ readonly steps: readonly RehearsedCall[]; readonly said: string }> {
+): Promise<{ readonly steps: readonly RehearsedCall[]; readonly cliOutput: string }> {
   const rehearsal = new Rehearsal(daemon, options.expectedReads);
-  const said = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
-  return { steps: rehearsal.steps, said };
+  const cliOutput = await rehearsal.record((host) => stackDeploy(host, stack, options, 'ignore'));
+  return { steps: rehearsal.steps, cliOutput };
 }
 
 /** Builds a submission for a dry run. Plain objects replace those with their own driver, which a deploy creates before its release. */

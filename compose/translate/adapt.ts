@@ -21,9 +21,9 @@ import { type HoldsNothing, refuseEmptyDirectories } from '../check/empty-direct
 import { withEngineAddresses } from './engine-addresses.ts';
 import { refuseAbsentVolumes, withDeployedExternals } from '../check/external-volumes.ts';
 import { refuseTemplateDependencies } from '../check/job-templates.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
-import { type Before, leftBehindWarnings } from '../check/left-behind.ts';
+import { type PreDeployState, leftBehindWarnings } from '../check/left-behind.ts';
 import { knownDirectories, resolvedPath, withKnownSources } from '../read/linked-sources.ts';
 import { type DeclaredNetworks, type NetworkDrift, networkDrifts } from '../check/network-drift.ts';
 import {
@@ -43,7 +43,7 @@ import { refuseRisks, risksIn } from '../check/unsafe.ts';
 import { deviceChanges, deviceChangeText, withDeployedDevices } from '../check/volume-drift.ts';
 import { withVolumesFrom } from './volumes-from.ts';
 
-export interface Adapting {
+export interface AdaptOptions {
   readonly nodes: readonly ApiNode[];
   readonly isLocal: boolean;
   /** Directories that only the client has. */
@@ -63,7 +63,7 @@ interface Adapted extends Pick<Portable, 'project' | 'volumes'> {
 export async function adaptProject(
   api: StackApi,
   { project: read, projectDir }: ReadProject,
-  options: Adapting,
+  options: AdaptOptions,
 ): Promise<Adapted> {
   const { nodes, isLocal, tracked, allowUnsafe, holdsNothing, warn } = options;
   const { stack } = api;
@@ -123,7 +123,7 @@ export async function adaptProject(
   return { project, volumes: portable.volumes, deployed: { services, tasks }, drifts };
 }
 
-function warningsOf(project: ComposeProject, before: Before): readonly string[] {
+function warningsOf(project: ComposeProject, before: PreDeployState): readonly string[] {
   const services = Object.entries(project.services ?? {});
   return [
     ...services.flatMap(([name, service]) =>

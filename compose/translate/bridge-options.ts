@@ -1,4 +1,4 @@
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 

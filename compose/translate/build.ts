@@ -100,7 +100,9 @@ async function buildTogether(
   } finally {
     const spent = [...ids.keys()].filter((tag) => tag.startsWith(prefix) || isAbandoned(tag));
     // a later deploy removes a tag that remains
-    await Promise.allSettled(spent.map((tag) => api.ask('DELETE', `/images/${tag}?noprune=1`)));
+    await Promise.allSettled(
+      spent.map((tag) => api.sendRequest('DELETE', `/images/${tag}?noprune=1`)),
+    );
   }
 }
 

@@ -11,7 +11,7 @@ import {
   type ListedDirectory,
 } from '../../domain/orchestration/volume-placement/directories.ts';
 import { HttpError } from '../../lib/http-error.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import { type ComposeMount, pathOfMount, realPath } from '../read/project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 

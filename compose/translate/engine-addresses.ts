@@ -6,7 +6,7 @@ import { hostAddressesOf } from '../../domain/spec/labels/engine.ts';
 import { portBindingsIn, publishingOf } from '../../domain/spec/labels/publish.ts';
 import { ifNotFound } from '../../lib/http-error.ts';
 import { bridgeOption } from './bridge-options.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import { type ComposePort, isBound } from './ports.ts';
 import type { ComposeService } from './service.ts';
 import type { StackApi } from '../stack-api.ts';

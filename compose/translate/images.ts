@@ -45,10 +45,10 @@ export async function withBuiltImages(
       .catch(ifNotFound);
     if (own === undefined && (await isPinnedTo(api, deployed, build)))
       return [name, service] as const;
-    const kept = await keptName(api, deployed, build);
+    const reusable = await reusableImageName(api, deployed, build);
     // Tag it again, because an earlier natswarm version may not have recorded it as a build.
-    if (kept && !isDryRun) await tagBuild(api, `${kept.repo}:${kept.tag}`, kept, 0);
-    const { repo, tag } = kept ?? contentName(build.image, build.id);
+    if (reusable && !isDryRun) await tagBuild(api, `${reusable.repo}:${reusable.tag}`, reusable, 0);
+    const { repo, tag } = reusable ?? contentName(build.image, build.id);
     return [name, { ...service, image: `${repo}:${tag}` }] as const;
   });
   return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
@@ -66,7 +66,7 @@ async function isPinnedTo(
 }
 
 /** Resolves with the name of the service's present build, if that has another ID than the new one but the same content. */
-async function keptName(
+async function reusableImageName(
   api: StackApi,
   deployed: DeployedService | undefined,
   { image, id }: Build,
@@ -94,7 +94,7 @@ export async function tagBuild(
     'natswarm-prunable': '1',
     'natswarm-build-ms': String(Math.floor(buildMs)),
   });
-  await api.ask('POST', `/images/${image}/tag?${query.toString()}`);
+  await api.sendRequest('POST', `/images/${image}/tag?${query.toString()}`);
 }
 
 type ImageName = Readonly<Record<'repo' | 'tag', string>>;

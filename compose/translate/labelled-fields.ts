@@ -9,7 +9,7 @@ import {
 } from '../../domain/spec/labels/compose.ts';
 import { httpLabels, httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import { withEngineLabels } from './engine-fields.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import type { ComposePort } from './ports.ts';
 import { type ComposeService, type ComposeServices, isComposeJob } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
@@ -134,10 +134,10 @@ function withPortBindings(service: ComposeService): ComposeService {
 
 function withHostAlias(service: ComposeService, services: ComposeServices): ComposeService {
   const { hostname = '', networks } = service;
-  const isOfService = Object.entries(services).some(
+  const isServiceName = Object.entries(services).some(
     ([name, one]) => (one['x-original-name'] ?? name) === hostname,
   );
-  if (networks === undefined || !/^[\w.-]+$/.test(hostname) || isOfService) return service;
+  if (networks === undefined || !/^[\w.-]+$/.test(hostname) || isServiceName) return service;
   const aliased = mapped(networks, (use) => ({
     ...use,
     aliases: [...new Set([...(use?.aliases ?? []), hostname])],

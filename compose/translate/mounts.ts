@@ -1,6 +1,6 @@
 import type { Labels } from '../../domain/model/spec.ts';
 import { isTmpfsEntry, tmpfsIn, tmpfsLabel, tmpfsParts } from '../../domain/spec/labels/tmpfs.ts';
-import { type Fields, filledOnly, type Note } from './kept-fields.ts';
+import { type Fields, withoutEmptyFields, type Note } from './supported-fields.ts';
 
 export interface ServiceMounts {
   readonly labels?: Labels;
@@ -39,37 +39,39 @@ function bytesIn(size: string): number | undefined {
  */
 export function mountsOf(
   service: ServiceMounts,
-  kept: unknown,
+  supportedVolumes: unknown,
   projectDir: string | undefined,
   note: Note,
 ): readonly Fields[] | undefined {
-  const volumes = ((kept ?? []) as NonNullable<ServiceMounts['volumes']>).map((volume) => {
-    const { type, source = '', tmpfs } = volume;
-    if (type === 'bind' && projectDir !== undefined && source.startsWith(`${projectDir}/`))
-      note(
-        `volumes ${source}`,
-        'bind mounts are not copied between nodes; pin the service to this node, or use a config',
-      );
-    return tmpfs?.size === undefined
-      ? volume
-      : { ...volume, tmpfs: { size: bytesIn(String(tmpfs.size)) } };
-  });
+  const volumes = ((supportedVolumes ?? []) as NonNullable<ServiceMounts['volumes']>).map(
+    (volume) => {
+      const { type, source = '', tmpfs } = volume;
+      if (type === 'bind' && projectDir !== undefined && source.startsWith(`${projectDir}/`))
+        note(
+          `volumes ${source}`,
+          'bind mounts are not copied between nodes; pin the service to this node, or use a config',
+        );
+      return tmpfs?.size === undefined
+        ? volume
+        : { ...volume, tmpfs: { size: bytesIn(String(tmpfs.size)) } };
+    },
+  );
   noteSelinux(service, note);
   noteLostOptions(service, note);
   const all = [...volumes, ...(service.tmpfs ?? []).map(tmpfsMount)];
   // As in the engine, an explicit mount at /dev/shm overrides shm_size.
   if (service.shm_size !== undefined && !all.some(({ target }) => target === '/dev/shm'))
-    all.push(memory('/dev/shm', service.shm_size));
+    all.push(sizedTmpfs('/dev/shm', service.shm_size));
   return all.length === 0 ? undefined : (all as readonly Fields[]);
 }
 
-const memory = (target: string, size = ''): Fields =>
-  filledOnly({ type: 'tmpfs', target, tmpfs: filledOnly({ size: bytesIn(size) }) });
+const sizedTmpfs = (target: string, size = ''): Fields =>
+  withoutEmptyFields({ type: 'tmpfs', target, tmpfs: withoutEmptyFields({ size: bytesIn(size) }) });
 
 /** Converts a tmpfs entry such as `/run:size=64m,mode=755` to a mount. Of its options, only the size is carried over. */
 function tmpfsMount(entry: string): Fields {
   const [target, options] = tmpfsParts(entry);
-  return memory(target, options.map(sizeIn).find(Boolean));
+  return sizedTmpfs(target, options.map(sizeIn).find(Boolean));
 }
 
 const sizeIn = (option: string): string | undefined => /^size=(.*)/.exec(option)?.[1];

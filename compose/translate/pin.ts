@@ -66,7 +66,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
     const node = nodes.find((one) => nodeMatches(pin, asNode(one)));
     const isWritten = mounts.some(({ read_only }) => !read_only);
     if (node === undefined && isWritten) requireNewNode(request, location);
-    if (allows(service, node)) return keptOn(node, location.dir, request, target);
+    if (allows(service, node)) return pinnedToExisting(node, location.dir, request, target);
   }
 
   if (!allows(service, here)) return service;
@@ -85,7 +85,7 @@ function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location
 }
 
 /** Pins a service to the node that already has its project directory at `dir`, and points its mounts at that directory. */
-function keptOn(
+function pinnedToExisting(
   node: ApiNode,
   dir: string,
   { name, service, deployed, hostPaths }: PinRequest,

@@ -9,7 +9,7 @@ import {
   entryText,
   isWithin,
 } from '../../domain/orchestration/volume-placement/directories.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import { keepsProjectDir, type PinTarget } from './pin.ts';
 import {
   type Contents,
@@ -73,7 +73,7 @@ const isDirectoryOrAbsent = (path: string): boolean =>
   statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? true;
 
 /** Reports whether the service has a non-root `user` whom the directory's owner and mode allow to write. */
-function isMadeFor(path: string, { user = '' }: ComposeService): boolean {
+function isWritableByServiceUser(path: string, { user = '' }: ComposeService): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
   const [uid = '', gid] = user.split(':');
   if (stats === undefined || ['', '0', 'root'].includes(uid)) return false;
@@ -312,7 +312,8 @@ class Conversion {
     const path = join(projectDir, dir);
     return Object.entries(this.#project.services ?? {}).some(
       ([name, service]) =>
-        this.#mountsOf(name).some((one) => one.path === dir) && isMadeFor(path, service),
+        this.#mountsOf(name).some((one) => one.path === dir) &&
+        isWritableByServiceUser(path, service),
     );
   }
 
@@ -342,17 +343,17 @@ class Conversion {
     if (list === undefined) return service;
     const { projectDir } = this.#target;
     const bound = (service.volumes ?? []).filter(({ type }) => type === 'bind').map(pathOfMount);
-    const isKept = (dir: string): boolean =>
+    const staysListed = (dir: string): boolean =>
       !isWithin(dir, projectDir) ||
       bound.some((source) => isWithin(source, dir) || isWithin(dir, source));
-    const kept = directoriesIn(service.deploy?.labels)
-      .filter(({ path }) => isKept(resolve(projectDir, path)))
+    const entries = directoriesIn(service.deploy?.labels)
+      .filter(({ path }) => staysListed(resolve(projectDir, path)))
       .map(entryText);
     return {
       ...service,
       deploy: {
         ...service.deploy,
-        labels: { ...labels, ...(kept.length > 0 && { [directoriesLabel]: kept.join() }) },
+        labels: { ...labels, ...(entries.length > 0 && { [directoriesLabel]: entries.join() }) },
       },
     };
   }

@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net';
-import { type Fields, filledOnly, type Note } from './kept-fields.ts';
+import { type Fields, withoutEmptyFields, type Note } from './supported-fields.ts';
 
 export interface ComposePort {
   readonly mode?: string;
@@ -63,7 +63,7 @@ function obstacleOf({ host_ip: ip = '', published = '' }: ComposePort): string {
 function stackPort({ mode, target, published = '', protocol }: ComposePort, note: Note): Fields {
   const [first = '', last] = published.split('-');
   if (last !== undefined) note(`ports ${published}:${target}`, `published at ${first}`, 'remark');
-  return filledOnly({
+  return withoutEmptyFields({
     mode,
     target,
     published: first === '' ? undefined : Number(first),

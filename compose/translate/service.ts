@@ -1,7 +1,13 @@
 import { startsAfterMax } from '../../domain/spec/labels/read.ts';
 import { devicesOf } from '../../domain/spec/labels/access.ts';
 import { isExpandable } from '../../domain/spec/container.ts';
-import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
+import {
+  type Fields,
+  withoutEmptyFields,
+  supportedFields,
+  mapped,
+  type Note,
+} from './supported-fields.ts';
 import { mountsOf, type ServiceMounts } from './mounts.ts';
 import { type ComposePort, portsOf } from './ports.ts';
 import {
@@ -104,7 +110,7 @@ export function stackService(
     throw new Error(
       `service ${name} has no image: set "image"${service.build === undefined ? '' : ', or omit --no-build'}`,
     );
-  const kept = keptFields(service, 'services.*', note) as Fields;
+  const supported = supportedFields(service, 'services.*', note) as Fields;
   for (const option of service.security_opt ?? [])
     note(`security_opt ${option}`, 'not supported and ignored; the Docker Engine default applies');
   if (service.entrypoint?.length === 0)
@@ -125,20 +131,20 @@ export function stackService(
     one.startsWith('node.id=='),
   );
   const job = isAwaitedJob(name, services);
-  return filledOnly({
-    ...kept,
-    deploy: filledOnly({
-      ...(kept['deploy'] as Fields | undefined),
+  return withoutEmptyFields({
+    ...supported,
+    deploy: withoutEmptyFields({
+      ...(supported['deploy'] as Fields | undefined),
       ...deployOf(service, job),
-      labels: filledOnly({
+      labels: withoutEmptyFields({
         'natswarm.start-after': startsAfter(name, services, note),
         'natswarm.update.before': jobBefore(name, services, note),
         'natswarm.publish.bind': bind,
         ...service.deploy?.labels,
       }),
     }),
-    networks: networksOf(name, services, kept['networks'] as ComposeService['networks'], note),
-    volumes: mountsOf(service, kept['volumes'], isOnOneNode ? undefined : projectDir, note),
+    networks: networksOf(name, services, supported['networks'] as ComposeService['networks'], note),
+    volumes: mountsOf(service, supported['volumes'], isOnOneNode ? undefined : projectDir, note),
     ports,
     environment: service.environment && environmentOf(service.environment, note),
     labels: containerLabels(service, note),
@@ -200,7 +206,7 @@ function deployOf(
   return {
     mode: job ? 'replicated-job' : deploy.mode,
     replicas: deploy.replicas ?? (isGlobal ? undefined : scale),
-    resources: filledOnly({
+    resources: withoutEmptyFields({
       limits: amounts(limits, {
         cpus: service.cpus,
         memory: service.mem_limit,
@@ -233,7 +239,12 @@ function amounts(
 ): Fields {
   const { devices: _, ...rest } = given;
   const { cpus = own.cpus, memory = own.memory, pids = own.pids } = given;
-  return filledOnly({ ...rest, cpus: cpus === undefined ? undefined : String(cpus), memory, pids });
+  return withoutEmptyFields({
+    ...rest,
+    cpus: cpus === undefined ? undefined : String(cpus),
+    memory,
+    pids,
+  });
 }
 
 /** Reports whether another field, such as `links`, implies the dependency on `other`. Compose adds such dependencies with `restart`. */
@@ -401,9 +412,9 @@ function containerLabels(
 }
 
 /** Converts a secret or config reference to stack file format. It drops the default target, which Compose prints and Docker omits. */
-const fileUse = ({ target, mode, ...use }: FileUse, usual: string): Fields =>
-  filledOnly({
+const fileUse = ({ target, mode, ...use }: FileUse, defaultTarget: string): Fields =>
+  withoutEmptyFields({
     ...use,
-    target: target === usual ? undefined : target,
+    target: target === defaultTarget ? undefined : target,
     mode: mode === undefined ? undefined : modeBits(mode),
   });

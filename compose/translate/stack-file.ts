@@ -2,7 +2,13 @@ import { join } from 'node:path';
 import { entryIn } from '../../domain/common/maps.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isRecord } from '../../domain/common/same-data.ts';
-import { type Fields, filledOnly, keptFields, mapped, type Note } from './kept-fields.ts';
+import {
+  type Fields,
+  withoutEmptyFields,
+  supportedFields,
+  mapped,
+  type Note,
+} from './supported-fields.ts';
 import {
   noteContainerNames,
   noteDockerSocket,
@@ -16,7 +22,7 @@ interface Named {
   readonly name?: string;
   readonly external?: boolean;
 }
-interface Driven extends Named {
+interface WithDriver extends Named {
   readonly driver?: string;
   readonly driver_opts?: Labels;
   readonly labels?: Labels;
@@ -32,8 +38,8 @@ interface ComposeContent extends Named {
 export interface ComposeProject {
   readonly name: string;
   readonly services?: ComposeServices;
-  readonly networks?: Readonly<Record<string, Driven | null>>;
-  readonly volumes?: Readonly<Record<string, Driven | null>>;
+  readonly networks?: Readonly<Record<string, WithDriver | null>>;
+  readonly volumes?: Readonly<Record<string, WithDriver | null>>;
   readonly secrets?: Readonly<Record<string, ComposeContent>>;
   readonly configs?: Readonly<Record<string, ComposeContent>>;
 }
@@ -81,22 +87,22 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
     configs,
     volumes,
     ...rest
-  } = withoutUsualNames(project);
+  } = withoutDefaultNames(project);
   const names = Object.keys(services);
   if (names.length === 0)
     throw new Error('no services to deploy; define one, or enable a profile with --profile');
   const files = new Map<string, string>();
   const contents = (kind: 'secret' | 'config', all: ComposeProject['secrets'] = {}): Fields =>
     mapped(all, (one, name) => {
-      const kept = keptFields(one, `${kind}s.*`, noteOf(`${kind} ${name}`)) as Fields;
+      const supported = supportedFields(one, `${kind}s.*`, noteOf(`${kind} ${name}`)) as Fields;
       const text = one.content ?? place.values[one.environment ?? ''];
-      if (text === undefined) return kept;
+      if (text === undefined) return supported;
       const file = join(place.filesDir, `${kind}-${name}`);
       files.set(file, text.replaceAll('$$', '$'));
-      return { ...kept, file };
+      return { ...supported, file };
     });
-  const stack = filledOnly({
-    ...(keptFields(rest, '', noteOf('')) as Fields),
+  const stack = withoutEmptyFields({
+    ...(supportedFields(rest, '', noteOf('')) as Fields),
     services: mapped(services, (service, name) => {
       noteDockerSocket(service, noteOf(name));
       noteRoutedNames(service, services, noteOf(name));
@@ -105,7 +111,7 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
       noteSecretModes(service, noteOf(name));
       return stackService(name, services, place.projectDir, noteOf(name));
     }),
-    volumes: keptFields(volumes, 'volumes', noteOf('volume')),
+    volumes: supportedFields(volumes, 'volumes', noteOf('volume')),
     networks: {
       ...mapped(networks ?? {}, (one, name) => stackNetwork(one, noteOf(`network ${name}`))),
       ...networksOfModes(services, networks),
@@ -138,7 +144,7 @@ function namesOfNoted(all: readonly Noted[]): string {
 }
 
 /** Removes the default `PROJECT_KEY` names that Compose adds, so that the docker CLI derives them from the stack. External ones stay. */
-export function withoutUsualNames(project: ComposeProject): ComposeProject {
+export function withoutDefaultNames(project: ComposeProject): ComposeProject {
   const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
     mapped(all, (one, key) => {
       const { name, ...others } = one ?? {};
@@ -156,21 +162,21 @@ export function withoutUsualNames(project: ComposeProject): ComposeProject {
 
 /** Returns the project's networks as its stack file will declare them. */
 export const stackNetworks = (project: ComposeProject): Fields =>
-  mapped(withoutUsualNames(project).networks ?? {}, (one) => stackNetwork(one, () => undefined));
+  mapped(withoutDefaultNames(project).networks ?? {}, (one) => stackNetwork(one, () => undefined));
 
 /** The bridge options that are handled elsewhere: `host_binding_ipv4` becomes the ports' address, and unsafe.ts checks `enable_icc`. */
 const handledBridgeOption = /^com\.docker\.network\.bridge\.(?:host_binding_ipv4|enable_icc)$/;
 
 /** Translates a network to stack file format. A bridge becomes an overlay network, because it connects only one machine's containers. */
-function stackNetwork(network: Driven | null, note: Note): unknown {
-  const kept = keptFields(network ?? {}, 'networks.*', note);
+function stackNetwork(network: WithDriver | null, note: Note): unknown {
+  const supported = supportedFields(network ?? {}, 'networks.*', note);
   const { driver = 'overlay', driver_opts: options = {}, external } = network ?? {};
-  if (external === true || !isRecord(kept)) return kept;
+  if (external === true || !isRecord(supported)) return supported;
   const unhandled = Object.keys(options).filter((option) => !handledBridgeOption.test(option));
   for (const option of driver === 'overlay' ? unhandled : [])
     if (option.startsWith('com.docker.network.bridge.'))
       note(`driver_opts ${option}`, 'ignored; overlay networks have no bridge options');
-  if (driver !== 'bridge') return kept;
+  if (driver !== 'bridge') return supported;
   note(
     'driver',
     'using an overlay network instead of a bridge to connect tasks across nodes',
@@ -178,7 +184,7 @@ function stackNetwork(network: Driven | null, note: Note): unknown {
   );
   for (const option of unhandled)
     note(`driver_opts ${option}`, 'ignored; an overlay network replaces the bridge');
-  const { driver: _, driver_opts: _options, ...others } = kept;
+  const { driver: _, driver_opts: _options, ...others } = supported;
   return others;
 }
 

@@ -4,7 +4,7 @@ import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isTemplate } from '../../domain/spec/template/template.ts';
 import { isNodeLocal, volumeLabels } from '../../domain/spec/labels/volume.ts';
-import { type Fields, filledOnly, mapped } from './kept-fields.ts';
+import { type Fields, withoutEmptyFields, mapped } from './supported-fields.ts';
 import { type PinTarget, withPin } from './pin.ts';
 import {
   type Contents,
@@ -29,7 +29,7 @@ export const withDeployLabels = (service: ComposeService, labels: Fields): Compo
   ...service,
   deploy: {
     ...service.deploy,
-    labels: { ...(filledOnly(labels) as Labels), ...service.deploy?.labels },
+    labels: { ...(withoutEmptyFields(labels) as Labels), ...service.deploy?.labels },
   },
 });
 

@@ -3,7 +3,7 @@ import { itemsOf, startLabel } from '../../domain/spec/labels/read.ts';
 import { jobBeforeLabel } from '../../domain/spec/labels/gate.ts';
 import { volumeLabels } from '../../domain/spec/labels/volume.ts';
 import { builtServices } from './images.ts';
-import { filledOnly, mapped } from './kept-fields.ts';
+import { withoutEmptyFields, mapped } from './supported-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
@@ -73,7 +73,7 @@ function withReferencesRenamed(service: ComposeService): ComposeService {
   );
   return {
     ...service,
-    ...filledOnly({
+    ...withoutEmptyFields({
       depends_on: Object.fromEntries(
         Object.entries(needed ?? {}).map(([name, how]) => [swarmName(name), how]),
       ),

@@ -1,6 +1,6 @@
 import { engineLabels } from '../../domain/spec/labels/engine.ts';
 import { volumeLabels } from '../../domain/spec/labels/volume.ts';
-import { mapped } from './kept-fields.ts';
+import { mapped } from './supported-fields.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 

@@ -90,7 +90,7 @@ function loginOf(url: URL): { readonly user: string; readonly pass: string } | u
 }
 
 /** Returns the start of a response's body. It never rejects, because the status has already confirmed the delivery. */
-async function beginningOf({ body }: Response): Promise<string> {
+async function readBodyStart({ body }: Response): Promise<string> {
   let bytes = Buffer.alloc(0);
   try {
     for await (const chunk of body ?? []) {
@@ -122,7 +122,7 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
     redirect: 'manual',
     signal: timeoutSignal(limitMs),
   });
-  if (response.ok) return compact({ error: errorInBody(await beginningOf(response)) });
+  if (response.ok) return compact({ error: errorInBody(await readBodyStart(response)) });
   await response.body?.cancel();
   const after = response.headers.get('retry-after') ?? '';
   const retryAfterMs = Number(after) * 1_000 || Date.parse(after) - Date.now() || 0;

@@ -41,7 +41,7 @@ interface Request extends CertificateRequest {
 /** Returns the PKI operations that the certificate issuer needs: parsing requests, verifying certificates and proofs, and signing. */
 export function certificateTools(options: CertificateToolsOptions): CertificateTools<Request> {
   const { now, connect, onCaFailure } = options;
-  const authorityOf = rememberedAuthority();
+  const authorityOf = cachedAuthority();
   return {
     tokenMatches,
     request: (pem) => {
@@ -58,10 +58,12 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
       return { nodeId, role, ...nodeKeyOf(verified.certificate.x509.publicKey) };
     },
     provedBy: (claim, proof, keys) => {
-      const held = keys
+      const provenKey = keys
         .map((key) => Buffer.from(key, 'base64'))
         .find((key) => checkRejoin(claim, proof, key));
-      return held && nodeKeyOf(createPublicKey({ key: held, format: 'der', type: 'spki' }));
+      return (
+        provenKey && nodeKeyOf(createPublicKey({ key: provenKey, format: 'der', type: 'spki' }))
+      );
     },
     sign: async (cluster, nodeId, role, { pem, publicKey }) => {
       const signing = signingOf(cluster, caTools(now).normalize);
@@ -81,13 +83,14 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
 }
 
 /** Returns a function that builds the signing authority and caches the last one, because reading a key is slow compared with signing. */
-function rememberedAuthority(): (cluster: Cluster, material: SigningRoot) => Authority {
-  let held: { readonly of: Cluster; readonly authority: Authority } | undefined;
+function cachedAuthority(): (cluster: Cluster, material: SigningRoot) => Authority {
+  let cached: { readonly of: Cluster; readonly authority: Authority } | undefined;
   return (cluster, material) => {
     const isSame =
-      held?.of.rootCa === cluster.rootCa && held.of.rootRotation === cluster.rootRotation;
-    if (held === undefined || !isSame) held = { of: cluster, authority: new Authority(material) };
-    return held.authority;
+      cached?.of.rootCa === cluster.rootCa && cached.of.rootRotation === cluster.rootRotation;
+    if (cached === undefined || !isSame)
+      cached = { of: cluster, authority: new Authority(material) };
+    return cached.authority;
   };
 }
 

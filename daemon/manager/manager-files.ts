@@ -7,7 +7,7 @@ import {
   forgetOtherGenerations,
   forgetStore,
   journalOf,
-  setStateAside,
+  archiveStateWithinLimit,
 } from '../node/generation.ts';
 import { applyLock } from '../node/key-lock.ts';
 import type { NodeFiles } from '../node/node-files.ts';
@@ -35,10 +35,10 @@ export const managerFiles = (files: NodeFiles): ManagerFiles => ({
   beginJournal: (generation, checkpoint) => beginJournal(files, generation, checkpoint),
   keepOnly: (generation) => forgetOtherGenerations(files, generation),
   forgetStore: (generation) => forgetStore(files, generation),
-  setAside(generation, isWhole) {
+  archive(generation, isWhole) {
     // The event archive is deleted, because it describes records that may exist only on this manager.
     rmSync(files.path('events'), { recursive: true, force: true });
     const parts = isWhole ? (['store', 'journal'] as const) : (['journal'] as const);
-    return setStateAside(files, generation, Date.now(), parts);
+    return archiveStateWithinLimit(files, generation, Date.now(), parts);
   },
 });

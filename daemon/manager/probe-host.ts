@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import type { ProbeHost } from '../../actors/manager/ports.ts';
 import { defaultPorts } from '../../domain/orchestration/network/swarm-ports.ts';
 
-const patienceMs = 1_000;
+const timeoutMs = 1_000;
 
 /**
  * Returns a probe that tells whether a host's daemon responds, only its kernel, or nothing. It connects, without sending data, to the
@@ -13,10 +13,10 @@ export const hostProber =
   (ownPort: number): ProbeHost =>
   (host) =>
     new Promise((resolve) => {
-      const socket = connect({ host, port: ownPort || defaultPorts.images, timeout: patienceMs });
-      const end: typeof resolve = (answer) => {
+      const socket = connect({ host, port: ownPort || defaultPorts.images, timeout: timeoutMs });
+      const end: typeof resolve = (result) => {
         socket.destroy();
-        resolve(answer);
+        resolve(result);
       };
       socket.on('connect', () => end('daemon'));
       socket.on('timeout', () => end('nothing'));

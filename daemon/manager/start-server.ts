@@ -7,7 +7,7 @@ import type { ClusterOptions, NatsServer, WebSocketOptions } from '../../bus/nat
 import { startServer } from '../../bus/nats/server.ts';
 import { ServerReloads } from '../../bus/nats/server-reloads.ts';
 import { serverFault } from '../../bus/nats/server-version.ts';
-import { checkStore, mistrustStore, rememberStore } from '../../bus/nats/store-sums.ts';
+import { checkStore, removeStoreIndex, saveStoreChecksums } from '../../bus/nats/store-sums.ts';
 import { nkeyFromSeed, publicKeyPin } from '../../pki/mod.ts';
 import { systemClock } from '../../lib/clock.ts';
 import type { Report } from '../../lib/report.ts';
@@ -29,10 +29,10 @@ export async function startOwnServer(
 ): Promise<OwnServer> {
   const { config, files, logger, users } = wiring;
   const { nodeId, generation, form, listenAddr } = identity;
-  const isOneOfSeveral = form === 'several';
+  const isClustered = form === 'several';
   const storeDir = files.path('store', String(generation));
   await checkServer(config.natsServer, existsSync(files.path('store')), report);
-  await lookAtStore(storeDir, isOneOfSeveral, report);
+  await inspectStore(storeDir, isClustered, report);
   const keys = files.mustKeys();
   const server = await startServer({
     binary: config.natsServer,
@@ -46,7 +46,7 @@ export async function startOwnServer(
     tls: tlsOf(files),
     issuer: nkeyFromSeed(keys.busIssuerSeed).publicKey,
     users,
-    ...(isOneOfSeveral && { cluster: clusterOf(wiring, identity) }),
+    ...(isClustered && { cluster: clusterOf(wiring, identity) }),
     logger: serverLog(logger.child({ actor: 'bus-server', node: nodeId })),
     onReload,
     signal: scope,
@@ -62,7 +62,7 @@ export async function startOwnServer(
     stop: async (graceMs) => {
       endReloads();
       await server.stop(graceMs);
-      await rememberStore(storeDir).catch(({ message }: Error) =>
+      await saveStoreChecksums(storeDir).catch(({ message }: Error) =>
         report('log_copy_not_noted', { error: message }, 'warn'),
       );
     },
@@ -70,10 +70,10 @@ export async function startOwnServer(
 }
 
 /** Checks nats-server's version. If it is too old, a new manager throws; an existing one continues, and logs what to do. */
-async function checkServer(binary: string, isThere: boolean, report: Report): Promise<void> {
+async function checkServer(binary: string, hasStore: boolean, report: Report): Promise<void> {
   const fault = await serverFault(binary);
   if (fault === undefined) return;
-  if (!isThere) throw new ServerError('too-old', fault);
+  if (!hasStore) throw new ServerError('too-old', fault);
   report('nats_server_old', { error: fault }, 'warn');
 }
 
@@ -115,15 +115,11 @@ function reloadOnChange(
 }
 
 /** Checks the store for damage. A clustered server refetches the damaged part from the others; a standalone one keeps what is intact. */
-async function lookAtStore(
-  storeDir: string,
-  isOneOfSeveral: boolean,
-  report: Report,
-): Promise<void> {
+async function inspectStore(storeDir: string, isClustered: boolean, report: Report): Promise<void> {
   const blocks = await checkStore(storeDir);
   if (blocks.length > 0)
-    report('log_copy_damaged', { blocks, todo: isOneOfSeveral ? healingToDo : aloneToDo }, 'warn');
-  if (isOneOfSeveral) await mistrustStore(storeDir);
+    report('log_copy_damaged', { blocks, todo: isClustered ? healingToDo : aloneToDo }, 'warn');
+  if (isClustered) await removeStoreIndex(storeDir);
 }
 
 /** Returns the server's cluster options. Each generation of the log has its own cluster name, so servers of older ones cannot join. */

@@ -2,7 +2,7 @@ import type { ManagerOptions } from '../../actors/manager/ports.ts';
 import type { ManagerPorts } from '../../actors/node/manager/ports.ts';
 import { createOwnUsers } from '../../bus/nats/users.ts';
 import {
-  askExternalCa,
+  queryExternalCa,
   caTools,
   formatUnlockKey,
   makeJoinToken,
@@ -16,9 +16,9 @@ import { actorLog } from '../log.ts';
 import { externalCas, type ManagerWiring, newId, tlsOf } from '../wiring.ts';
 import { spaceOf } from '../../storage/disk-space.ts';
 import { probeWrite } from '../../storage/probe-write.ts';
-import { nodeFigures } from '../node-figures.ts';
+import { readNodeMetrics } from '../node-metrics.ts';
 import { managerPlace } from '../node/found-cluster.ts';
-import { mendCertificate } from '../node/own-certificate.ts';
+import { replaceExpiredCertificate } from '../node/own-certificate.ts';
 import { newStartId } from '../node/start-files.ts';
 import { volumeControllers } from '../../storage/csi/volume-controllers.ts';
 import { certificateTools } from './certificate-tools.ts';
@@ -47,7 +47,8 @@ export function managerPorts(
   return {
     files: managerFiles(files),
     client: managerClient(() => tlsOf(files)),
-    mendCertificate: (identity, report) => mendCertificate(files, identity, report),
+    renewExpiredCertificate: (identity, report) =>
+      replaceExpiredCertificate(files, identity, report),
     startServer: async (...args) => (await load()).startOwnServer(wiring, ...args),
     connect: async (...args) => (await load()).connectManager(wiring, ...args),
     openAccess: async (...args) => (await load()).openAccess(wiring, ...args),
@@ -58,7 +59,7 @@ export function managerPorts(
     },
     certificateTools: toolsOf,
     listen: async (...args) => (await load()).runJoinListener(files, ...args),
-    told: (identity) => managerPlace(identity, config),
+    announcement: (identity) => managerPlace(identity, config),
     leading: (report) => ({
       newJoinToken: (_role, rootPem) => makeJoinToken(rootPem, newJoinSecret()),
       newUnlockKey: () => formatUnlockKey(newKey()),
@@ -67,13 +68,13 @@ export function managerPorts(
       siteCertificates: () => import('../../pki/adapters/acme.ts'),
       recoveryStore: () => import('../../storage/recovery/state-store.ts'),
       sendAlert: async (to, message) => (await import('./alert-sender.ts')).sendAlert(to, message),
-      ownFigures: () => nodeFigures(config.stateDir, files),
+      ownMetrics: () => readNodeMetrics(config.stateDir, files),
       secretDrivers: secretPlugins(() => options.api().engine),
       networkDrivers: networkPlugins(() => options.api().engine),
       volumeControllers: volumeControllers(() => options.api().engine),
       ca: {
         tools: caTools(Date.now),
-        ask: (question) => askExternalCa(externalCas(files), question, Date.now, caFailure(report)),
+        ask: (request) => queryExternalCa(externalCas(files), request, Date.now, caFailure(report)),
       },
     }),
     space: spaceOf,

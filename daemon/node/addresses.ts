@@ -106,13 +106,16 @@ function systemAddress(interfaces: Interfaces, engineSubnets: readonly string[])
         .map((a) => ({ name, ip: a.address })),
     );
     const [first, second] = found;
-    if (first !== undefined && second !== undefined) throw several(first, second);
+    if (first !== undefined && second !== undefined) throw ambiguousAddressFault(first, second);
     if (first !== undefined) return first.ip;
   }
   throw invalid("could not find the system's IP address");
 }
 
-function several(a: { name: string; ip: string }, b: { name: string; ip: string }): Fault {
+function ambiguousAddressFault(
+  a: { name: string; ip: string },
+  b: { name: string; ip: string },
+): Fault {
   const where =
     a.name === b.name
       ? `interface ${a.name} (${a.ip} and ${b.ip})`

@@ -1,11 +1,11 @@
 import { Replica } from '../../actors/manager/replica/replica.ts';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
 import { daemonFault } from '../../domain/common/errors.ts';
-import type { ManagerTold } from '../../domain/model/objects.ts';
+import type { ManagerReport } from '../../domain/model/objects.ts';
 import { clusterSpecForInit } from '../../domain/spec/cluster.ts';
 import type { Change } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
-import { beginGeneration, journalOf, statesAside } from './generation.ts';
+import { beginGeneration, journalOf, archivedStateNames } from './generation.ts';
 import type { NodeFiles } from './node-files.ts';
 import { startsIn } from './start-files.ts';
 
@@ -37,8 +37,8 @@ export async function forceGeneration(
 /** Returns the newest state that lists this node as a manager: the current journal's, or else an archived one's. Undefined if none does. */
 async function knownState(files: NodeFiles, identity: NodeIdentity): Promise<Replica | undefined> {
   const { generation, nodeId } = identity;
-  const aside = statesAside(files).toReversed();
-  for (const dir of [undefined, ...aside]) {
+  const archivedStates = archivedStateNames(files).toReversed();
+  for (const dir of [undefined, ...archivedStates]) {
     if (dir !== undefined && !dir.startsWith(`${generation}-`)) continue;
     const journal = journalOf(files, generation, dir);
     const replica = await Replica.open(journal);
@@ -52,7 +52,7 @@ async function knownState(files: NodeFiles, identity: NodeIdentity): Promise<Rep
 export function forcedChanges(
   view: View,
   nodeId: string,
-  place: ManagerTold,
+  place: ManagerReport,
   given: unknown,
 ): readonly Change[] {
   const cluster = view.cluster();

@@ -13,12 +13,16 @@ const folders = ['store', 'journal'] as const;
 type Folder = (typeof folders)[number];
 
 /** Returns a generation's journal: the current one or, given `archiveName`, an archived one. */
-export const journalOf = (files: NodeFiles, generation: number, aside?: string): FileJournal =>
+export const journalOf = (
+  files: NodeFiles,
+  generation: number,
+  archiveName?: string,
+): FileJournal =>
   new FileJournal({
     dir:
-      aside === undefined
+      archiveName === undefined
         ? files.path('journal', String(generation))
-        : files.path('aside', aside, 'journal'),
+        : files.path('aside', archiveName, 'journal'),
     key: Buffer.from(files.mustKeys().dataKey, 'hex'),
     generation,
   });
@@ -52,45 +56,46 @@ export const forgetStore = (files: NodeFiles, generation: number): void =>
   rmSync(files.path('store', String(generation)), { recursive: true, force: true });
 
 /** Removes this manager's data of all generations except `current`. */
-export function forgetOtherGenerations(files: NodeFiles, kept: number): void {
+export function forgetOtherGenerations(files: NodeFiles, current: number): void {
   for (const folder of folders)
     for (const name of namesIn(files.path(folder)))
-      if (name !== String(kept)) rmSync(files.path(folder, name), { recursive: true, force: true });
+      if (name !== String(current))
+        rmSync(files.path(folder, name), { recursive: true, force: true });
 }
 
 /** Returns the names of the archived states, oldest first. */
-export const statesAside = (files: NodeFiles): readonly string[] =>
+export const archivedStateNames = (files: NodeFiles): readonly string[] =>
   [...namesIn(files.path('aside'))].sort();
 
 /** Archives a generation's data, but throws if too many states are archived already, because none is ever removed automatically. */
-export function setStateAside(
+export function archiveStateWithinLimit(
   files: NodeFiles,
   generation: number,
   nowMs: number,
   parts: readonly Folder[],
 ): string {
-  const { length } = statesAside(files);
-  if (length >= limits.statesAsideMax)
+  const { length } = archivedStateNames(files);
+  if (length >= limits.archivedStatesMax)
     throw new Error(
       `the state on this manager’s disk must be set aside, and ${files.path('aside')} has ${length} states already: remove those that you no longer need`,
     );
-  return putAside(files, generation, nowMs, parts);
+  return archiveGeneration(files, generation, nowMs, parts);
 }
 
 /** Moves an unused generation's data to `aside/`, and returns its new path relative to the state directory. */
-export function putAside(
+export function archiveGeneration(
   files: NodeFiles,
   generation: number,
   nowMs: number,
   parts: readonly Folder[] = folders,
 ): string {
-  const aside = `${generation}-${new Date(nowMs).toISOString().replaceAll(':', '')}`;
+  const archiveName = `${generation}-${new Date(nowMs).toISOString().replaceAll(':', '')}`;
   for (const folder of parts) {
     if (!namesIn(files.path(folder)).includes(String(generation))) continue;
-    mkdirSync(files.path('aside', aside), { recursive: true, mode: 0o700 });
-    renameSync(files.path(folder, String(generation)), files.path('aside', aside, folder));
+    mkdirSync(files.path('aside', archiveName), { recursive: true, mode: 0o700 });
+    renameSync(files.path(folder, String(generation)), files.path('aside', archiveName, folder));
   }
-  return `aside/${aside}`;
+  return `aside/${archiveName}`;
 }
 
 const namesIn = (dir: string): readonly string[] => (existsSync(dir) ? readdirSync(dir) : []);

@@ -1,4 +1,4 @@
-import type { JoinAsk } from '../../actors/node/membership/certificate/issued.ts';
+import type { JoinBody } from '../../actors/node/membership/certificate/issued.ts';
 import type { JoinAttempt } from '../../actors/node/membership/join/joining.ts';
 import type { Joined } from '../../actors/node/ports.ts';
 import type { JoinRequest } from '../../domain/managers/membership/requests.ts';
@@ -9,12 +9,12 @@ import { joinThrough, tokenFrom } from './join-cluster.ts';
 export function joinAttempt(
   { joinToken, availability }: JoinRequest,
   addr: string,
-  { labels, featureLevel }: Pick<JoinAsk, 'labels' | 'featureLevel'>,
+  { labels, featureLevel }: Pick<JoinBody, 'labels' | 'featureLevel'>,
 ): JoinAttempt<Joined> {
   const token = tokenFrom(joinToken);
   const { privateKey } = generateKeys();
   const key = privateKeyToPem(privateKey);
   const request = createRequest(privateKey);
-  const ask = { token: joinToken, request, availability, labels, addr, featureLevel };
-  return async (manager, scope) => ({ grant: await joinThrough(manager, token, ask, scope), key });
+  const body = { token: joinToken, request, availability, labels, addr, featureLevel };
+  return async (manager, scope) => ({ grant: await joinThrough(manager, token, body, scope), key });
 }

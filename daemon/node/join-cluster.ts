@@ -1,7 +1,7 @@
 import type { KeyObject } from 'node:crypto';
 import { Agent, request } from 'node:https';
 import type { TLSSocket } from 'node:tls';
-import type { Issued, JoinAsk } from '../../actors/node/membership/certificate/issued.ts';
+import type { Issued, JoinBody } from '../../actors/node/membership/certificate/issued.ts';
 import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { isManagerList } from '../../bus/protocol.ts';
 import { faultOf, wireFaultFrom } from '../../bus/wire-fault.ts';
@@ -27,7 +27,7 @@ import { firstToEnd } from '../../lib/scopes.ts';
 /** DNS name in every manager's certificate: at any address, only a manager is accepted as the server. */
 const managerName = 'swarm-manager';
 /** Request timeouts. The root certificate is available at once, whereas a grant (the issued certificate) waits for a commit. */
-const patienceMs = { root: 10_000, grant: 600_000, renewal: 30_000 } as const;
+const timeoutMs = { root: 10_000, grant: 600_000, renewal: 30_000 } as const;
 
 /** Parses a join token, or throws Docker's error. Returns undefined for an empty one, so that a wrong address is reported first. */
 export function tokenFrom(text: string): JoinToken | undefined {
@@ -44,19 +44,19 @@ export function tokenFrom(text: string): JoinToken | undefined {
 export async function joinThrough(
   addr: string,
   token: JoinToken | undefined,
-  ask: JoinAsk,
+  joinBody: JoinBody,
   signal: AbortSignal,
 ): Promise<Issued> {
   const root = await rootByToken(addr, token, signal);
-  const body = JSON.stringify(ask);
-  const answer = await exchange(addr, {
+  const body = JSON.stringify(joinBody);
+  const response = await exchange(addr, {
     path: '/v1/join',
     root,
     body,
     signal,
-    limitMs: patienceMs.grant,
+    limitMs: timeoutMs.grant,
   });
-  return grantFrom(answer);
+  return grantFrom(response);
 }
 
 /** Reads the root without trusting it, and compares it with the token's digest. */
@@ -65,7 +65,7 @@ async function rootByToken(
   token: JoinToken | undefined,
   signal: AbortSignal,
 ): Promise<string> {
-  const root = rootOf(await exchange(addr, { path: '/v1/ca', signal, limitMs: patienceMs.root }));
+  const root = rootOf(await exchange(addr, { path: '/v1/ca', signal, limitMs: timeoutMs.root }));
   // without a token the manager cannot be verified, and it refuses the request
   if (token === undefined) throw badTokenFault();
   if (!rootMatchesToken(root, token))
@@ -93,7 +93,7 @@ export async function rejoinThrough(
       request: requestPem,
       proof: proveRejoin({ ...claim, channel: rejoinChannel(socket) }, lastKey),
     });
-  const limitMs = patienceMs.renewal;
+  const limitMs = timeoutMs.renewal;
   const grant = grantFrom(
     await exchange(addr, { path: '/v1/rejoin', root, body, signal, limitMs }),
   );
@@ -116,7 +116,7 @@ export async function renewThrough(
       identity: own,
       body: JSON.stringify({ request }),
       signal,
-      limitMs: patienceMs.renewal,
+      limitMs: timeoutMs.renewal,
     }),
   );
   if (grant.nodeId !== readCertificate(own.cert).nodeId)
@@ -124,8 +124,8 @@ export async function renewThrough(
   return grant;
 }
 
-function rootOf(answer: unknown): string {
-  const root = (answer as { readonly root?: unknown } | null)?.root;
+function rootOf(response: unknown): string {
+  const root = (response as { readonly root?: unknown } | null)?.root;
   if (typeof root !== 'string')
     throw daemonFault('Unknown', 'the manager sent no root certificate');
   try {
@@ -136,12 +136,12 @@ function rootOf(answer: unknown): string {
 }
 
 /** Validates the certificate that a manager issued. The manager is trusted by now, but a node must not store an unusable certificate. */
-function grantFrom(answer: unknown): Issued {
-  const { managers, ...told } = plainFields(answer) ?? {};
+function grantFrom(response: unknown): Issued {
+  const { managers, ...fields } = plainFields(response) ?? {};
   const [certificate, roots, clusterId] = [
-    String(told['certificate']),
-    String(told['roots']),
-    String(told['clusterId']),
+    String(fields['certificate']),
+    String(fields['roots']),
+    String(fields['clusterId']),
   ];
   const verified = verifyNodeCertificate(
     certificate,
@@ -156,7 +156,7 @@ function grantFrom(answer: unknown): Issued {
       `the manager sent a certificate that is refused: ${verified.reason}`,
     );
   const { nodeId, role } = verified;
-  const isNode = role !== 'client' && role === told['role'] && nodeId === told['nodeId'];
+  const isNode = role !== 'client' && role === fields['role'] && nodeId === fields['nodeId'];
   if (!isNode || !isManagerList(managers))
     throw daemonFault('Unknown', 'the manager sent a malformed response');
   return { nodeId, clusterId, role, certificate, roots, managers };
@@ -178,8 +178,8 @@ export interface Exchange {
 
 /** Sends one request to a manager's join listener, and parses the response as JSON. Rejects like `exchangeBytes`. */
 export async function exchange(addr: string, options: Exchange): Promise<unknown> {
-  const answer = jsonFrom(await exchangeBytes(addr, options));
-  if (answer !== undefined) return answer;
+  const response = jsonFrom(await exchangeBytes(addr, options));
+  if (response !== undefined) return response;
   throw daemonFault('Unavailable', `cannot reach manager ${addr}: unreadable response`);
 }
 
@@ -210,7 +210,7 @@ export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> 
       },
       (res) => {
         readAtMost(res, bytesMax, new Error('answer too large')).then(
-          (answer) => (res.statusCode === 200 ? resolve(answer) : fail(faultFrom(answer))),
+          (response) => (res.statusCode === 200 ? resolve(response) : fail(faultFrom(response))),
           fail,
         );
       },
@@ -230,9 +230,9 @@ export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> 
   });
 }
 
-function faultFrom(answer: Buffer): Error {
-  const parsed = jsonFrom(answer);
+function faultFrom(response: Buffer): Error {
+  const parsed = jsonFrom(response);
   if (parsed === undefined) return new Error('unreadable answer');
-  const told = wireFaultFrom(plainFields(parsed)?.['error']);
-  return told === undefined ? new Fault('Unknown', 'refused') : faultOf(told);
+  const fault = wireFaultFrom(plainFields(parsed)?.['error']);
+  return fault === undefined ? new Fault('Unknown', 'refused') : faultOf(fault);
 }

@@ -9,7 +9,7 @@ const memoryTypes: readonly number[] = [0x0102_1994, 0x8584_58f6];
 export const isInMemory = (dir: string): boolean => memoryTypes.includes(statfsSync(dir).type);
 
 /** Returns why a run directory is unsuitable for autolock, or ''. It must be in memory, as it holds nats-server's plaintext keys. */
-export const runDirComplaint = (runDir: string): string =>
+export const runDirProblem = (runDir: string): string =>
   isInMemory(runDir)
     ? ''
     : `autolock keeps keys off the disk, but the run directory ${runDir} is on one; start the daemon with --run-dir on a tmpfs`;

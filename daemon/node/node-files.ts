@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import writeFileAtomic from 'write-file-atomic';
 import type { AgentFiles } from '../../actors/node/agent/agent-part.ts';
 import type { NodeIdentity } from '../../actors/node/identity.ts';
-import { type KeptStarts, startsOver } from '../../actors/node/manager/start-check/starts.ts';
+import {
+  type StartFile,
+  startFileAfterDemotion,
+} from '../../actors/node/manager/start-check/starts.ts';
 import type { Joined, NodeDisk } from '../../actors/node/ports.ts';
 import type { LeaderTerm } from '../../bus/protocol.ts';
 import type { ManagerAddress } from '../../domain/managers/ca/membership.ts';
@@ -140,7 +143,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
    * managers must know it.
    */
   beginRenewal(): string {
-    return this.pendingKey() ?? this.#drawPendingKey();
+    return this.pendingKey() ?? this.#generatePendingKey();
   }
 
   /** Reports whether the keys on disk are encrypted with an unlock key that this process has. */
@@ -242,7 +245,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   /** Writes the manager's keys, locked if there is an unlock key. Then it seals or unseals the certificate's and the tunnel's keys. */
   writeKeys(keys: ManagerKeys): void {
     // Generate the renewal key before writing the lock, so that a crash in between repeats both steps.
-    if (this.#isLockNew) this.#drawPendingKey(keys.dataKey);
+    if (this.#isLockNew) this.#generatePendingKey(keys.dataKey);
     this.#isLockNew = false;
     const before = this.#read<StoredKeys>('keys.json')?.version ?? 0;
     const version = Math.max(this.#lockVersion, before);
@@ -290,7 +293,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   #storedKey(pem: string, dataKey = this.#unlockKey && this.keys()?.dataKey): string {
     return dataKey === undefined ? pem : sealKeyPem(pem, dataKey);
   }
-  #drawPendingKey(dataKey?: string): string {
+  #generatePendingKey(dataKey?: string): string {
     const key = privateKeyToPem(generateKeys().privateKey);
     this.#mkdir(this.path('certificates'));
     const file = this.certificates.pendingKey();
@@ -366,13 +369,13 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     for (const name of managerFiles)
       if (name !== startsFile || starts === undefined)
         rmSync(this.path(name), { recursive: true, force: true });
-    if (starts !== undefined) this.#write(startsFile, startsOver(starts));
+    if (starts !== undefined) this.#write(startsFile, startFileAfterDemotion(starts));
   }
 
   /** Returns the start history. A damaged file counts as missing, so that `wipeManager` removes it. */
-  #formerStarts(): KeptStarts | undefined {
+  #formerStarts(): StartFile | undefined {
     try {
-      return this.#read<KeptStarts>(startsFile);
+      return this.#read<StartFile>(startsFile);
     } catch {
       return undefined;
     }

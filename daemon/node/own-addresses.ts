@@ -17,7 +17,7 @@ import {
 } from './addresses.ts';
 
 /** The addresses in `swarm init` or `swarm join`. Without options, clients send `cliListenAddr` and ''. */
-export interface AddressesAsked {
+export interface RequestedAddresses {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
@@ -33,27 +33,28 @@ export interface AddressesAsked {
 export async function ownAddresses(
   config: Pick<Config, 'listenAddr' | 'advertiseAddr'>,
   engineSubnets: () => Promise<readonly string[]>,
-  asked: AddressesAsked,
+  requested: RequestedAddresses,
   interfaces: Interfaces = networkInterfaces(),
 ): Promise<OwnAddresses> {
-  const listenAddr = asked.listenAddr === cliListenAddr ? config.listenAddr : asked.listenAddr;
+  const listenAddr =
+    requested.listenAddr === cliListenAddr ? config.listenAddr : requested.listenAddr;
   const listen = resolveListen(listenAddr, interfaces);
-  const wanted = asked.advertiseAddr === '' ? config.advertiseAddr : asked.advertiseAddr;
-  const listened = listenedTo(config.advertiseAddr, asked, listen, interfaces);
+  const wanted = requested.advertiseAddr === '' ? config.advertiseAddr : requested.advertiseAddr;
+  const listened = listenAddressToAdvertise(config.advertiseAddr, requested, listen, interfaces);
   const advertise =
     listened ??
     resolveAdvertise(
-      wanted || (await addressTowards(asked.remoteAddrs?.[0])),
+      wanted || (await addressTowards(requested.remoteAddrs?.[0])),
       listen.port,
       interfaces,
       wanted === '' ? await engineSubnets() : [],
     );
   const named = listened === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
-  const dataAddr = resolveDataPath(asked.dataPathAddr, interfaces);
+  const dataAddr = resolveDataPath(requested.dataPathAddr, interfaces);
   // The default, 0.0.0.0, excludes IPv6. A node that advertises an IPv6 address listens on `::` instead.
-  const isDeaf = listen.host === '0.0.0.0' && isIPv6(advertise.host);
+  const needsIpv6 = listen.host === '0.0.0.0' && isIPv6(advertise.host);
   return {
-    listenAddr: joinHostPort(isDeaf ? { ...listen, host: '::' } : listen),
+    listenAddr: joinHostPort(needsIpv6 ? { ...listen, host: '::' } : listen),
     advertiseHost: advertise.host,
     advertisePort: advertise.port,
     ...(isLocal(advertise.host, interfaces) && { advertisesOwn: true }),
@@ -78,7 +79,7 @@ async function addressTowards(manager = ''): Promise<string> {
 }
 
 /** How many previously advertised addresses are remembered. */
-const beforeMax = 4;
+const previousAddressesMax = 4;
 
 /**
  * Finds the new addresses of a node whose address has disappeared from this machine: the configured one, that of the named interface, or
@@ -94,8 +95,8 @@ export async function movedAddresses(
   const { advertiseHost, advertisePort, advertisesOwn, dataAddr, listenAddr } = before;
   const { advertiseNamed: named = '', advertisedBefore: earlier = [] } = before;
   if (advertisesOwn !== true) return undefined;
-  const back = earlier.findIndex((host) => isLocal(host, interfaces));
-  if (back === -1 && isLocal(advertiseHost, interfaces)) return undefined;
+  const returnedIndex = earlier.findIndex((host) => isLocal(host, interfaces));
+  if (returnedIndex === -1 && isLocal(advertiseHost, interfaces)) return undefined;
   const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined => {
     try {
       const { host } = resolveAdvertise(specified, advertisePort, interfaces, subnets);
@@ -107,14 +108,14 @@ export async function movedAddresses(
   };
   const names = [advertiseAddr, named].filter((name) => name !== '');
   // Only the engine knows its subnets. If it does not respond, give up for now: the caller repeats this check.
-  const only = (): Promise<string | undefined> =>
+  const onlyAddress = (): Promise<string | undefined> =>
     engineSubnets().then(
       (subnets) => hostAt('', subnets),
       () => undefined,
     );
   const host =
-    earlier[back] ??
-    (names.length === 0 ? await only() : names.flatMap((name) => hostAt(name) ?? [])[0]);
+    earlier[returnedIndex] ??
+    (names.length === 0 ? await onlyAddress() : names.flatMap((name) => hostAt(name) ?? [])[0]);
   if (host === undefined) return undefined;
   const port = listenAddr.slice(listenAddr.lastIndexOf(':') + 1);
   const listened = joinHostPort({ host: advertiseHost, port });
@@ -125,7 +126,9 @@ export async function movedAddresses(
     advertisesOwn,
     ...(named !== '' && { advertiseNamed: named }),
     advertisedBefore:
-      back === -1 ? [...earlier, advertiseHost].slice(-beforeMax) : earlier.slice(0, back),
+      returnedIndex === -1
+        ? [...earlier, advertiseHost].slice(-previousAddressesMax)
+        : earlier.slice(0, returnedIndex),
     ...(dataAddr !== undefined && { dataAddr }),
   };
 }
@@ -134,18 +137,18 @@ export async function movedAddresses(
  * Returns the listen address if it must also be advertised, because a node that listens on one address is reachable only there.
  * A configured advertise address that is not this machine's still wins, since it is assumed to be forwarded.
  */
-function listenedTo(
+function listenAddressToAdvertise(
   configured: string,
-  asked: AddressesAsked,
+  requested: RequestedAddresses,
   listen: Endpoint,
   interfaces: Interfaces,
 ): Endpoint | undefined {
-  if (asked.advertiseAddr !== '' || isUnspecified(listen.host)) return undefined;
+  if (requested.advertiseAddr !== '' || isUnspecified(listen.host)) return undefined;
   if (configured === '') return listen;
   const { host } = resolveAdvertise(configured, listen.port, interfaces, []);
   return host !== listen.host && isLocal(host, interfaces) ? listen : undefined;
 }
 
 /** Reports whether the request names no addresses, so that the node may keep its current ones. */
-export const asksNothing = ({ listenAddr, advertiseAddr }: AddressesAsked): boolean =>
+export const requestsNoAddresses = ({ listenAddr, advertiseAddr }: RequestedAddresses): boolean =>
   advertiseAddr === '' && listenAddr === cliListenAddr;

@@ -43,7 +43,7 @@ export function ownCertificate(
 }
 
 /** Replaces an expired certificate before a manager starts, because it could not reach its own server. */
-export async function mendCertificate(
+export async function replaceExpiredCertificate(
   files: NodeFiles,
   identity: NodeIdentity,
   report: Report,

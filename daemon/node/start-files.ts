@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import {
-  type KeptStarts,
+  type StartFile,
   type SeenDisksFile,
   type StartDisk,
   type StartInStore,
@@ -23,11 +23,11 @@ export function startDisk(files: NodeFiles): StartDisk {
   const pathIn = (generation: number, name: string): string =>
     files.path('store', String(generation), name);
   return {
-    beside: () => readJson<KeptStarts>(files.path('starts.json')),
-    writeBeside: (kept) =>
-      replaceFile(files.path('starts.json'), `${JSON.stringify(kept, undefined, 2)}\n`),
+    readStartFile: () => readJson<StartFile>(files.path('starts.json')),
+    writeStartFile: (starts) =>
+      replaceFile(files.path('starts.json'), `${JSON.stringify(starts, undefined, 2)}\n`),
     hasStore: (generation) => existsSync(pathIn(generation, 'incarnation')),
-    async inStore(generation) {
+    async readFromStore(generation) {
       const path = pathIn(generation, 'start.json');
       return existsSync(path)
         ? (JSON.parse(await readFile(path, 'utf8')) as StartInStore)

@@ -12,7 +12,7 @@ import { memberReader } from '../../storage/images/member.ts';
 import { LocalVolumes } from '../../storage/volumes/local-volumes.ts';
 import type { PeerPorts } from '../../storage/volumes/rsync.ts';
 import type { Registry } from '../../supervisors/registry.ts';
-import { connectHere } from '../connect-here.ts';
+import { connectLocally } from '../connect-here.ts';
 import { actorLog } from '../log.ts';
 import { probeTask } from '../probe-task.ts';
 import { storedList } from '../../storage/stored-list.ts';
@@ -28,14 +28,14 @@ import { isShuttingDown } from '../systemd.ts';
 import { certificateFiles } from './certificate-files.ts';
 import { nodeVolumes } from '../../storage/csi/node-volumes.ts';
 import { forcedChanges, forceGeneration } from './force-new-cluster.ts';
-import { drawCluster, managerPlace } from './found-cluster.ts';
-import { putAside } from './generation.ts';
+import { generateCluster, managerPlace } from './found-cluster.ts';
+import { archiveGeneration } from './generation.ts';
 import { asInitFault } from './init-fault.ts';
 import { joinAttempt } from './join-attempt.ts';
 import { renewThrough } from './join-cluster.ts';
-import { runDirComplaint } from './key-lock.ts';
+import { runDirProblem } from './key-lock.ts';
 import { loadReader } from './node-load.ts';
-import { asksNothing, movedAddresses, ownAddresses } from './own-addresses.ts';
+import { requestsNoAddresses, movedAddresses, ownAddresses } from './own-addresses.ts';
 import { ownCertificate } from './own-certificate.ts';
 import { rejoin } from './rejoin.ts';
 
@@ -63,7 +63,7 @@ export function nodePorts(wiring: NodeWiring): NodePorts {
         return view && ownCertificate(view, identity, files.certificate('key'));
       }),
     renew: (addr, request, scope) => renewThrough(addr, tlsOf(files), request, scope),
-    complaint: () => (files.locks() ? runDirComplaint(config.runDir) : ''),
+    hostWarning: () => (files.locks() ? runDirProblem(config.runDir) : ''),
     // Rethrow it as an uncaught error, so that the daemon logs it and exits. Its service manager then restarts it.
     fail: (error) => {
       setImmediate(() => {
@@ -82,12 +82,12 @@ export function nodePorts(wiring: NodeWiring): NodePorts {
 /** Returns the operations by which a node enters a swarm: init, join, rejoin, unlock and a forced new cluster. */
 function entrances({ config, files, executor, engineSubnets }: NodeWiring): SwarmEntrances {
   return {
-    addresses: async (asked, before) =>
-      before !== undefined && asksNothing(asked)
+    addresses: async (requested, before) =>
+      before !== undefined && requestsNoAddresses(requested)
         ? before
-        : ownAddresses(config, engineSubnets, asked),
-    draw: (request) =>
-      drawCluster(request, config, files, {
+        : ownAddresses(config, engineSubnets, requested),
+    prepareCluster: (request) =>
+      generateCluster(request, config, files, {
         addresses: () => ownAddresses(config, engineSubnets, request),
         describe: () => executor.describe(timeoutSignal(describeLimitMs)),
       }),
@@ -98,8 +98,8 @@ function entrances({ config, files, executor, engineSubnets }: NodeWiring): Swar
       return files.unlock(parsed.key) ? undefined : 'wrong';
     },
     force: (identity) => forceGeneration(files, identity),
-    putAside: (generation) => {
-      putAside(files, generation, Date.now());
+    archiveGeneration: (generation) => {
+      archiveGeneration(files, generation, Date.now());
     },
     forcedChanges: (view, identity, { spec }) =>
       forcedChanges(view, identity.nodeId, managerPlace(identity, config), spec),
@@ -131,8 +131,8 @@ function agentPorts(wiring: NodeWiring): AgentPorts {
       storage,
     }),
     connectTo: (to) =>
-      to && 'volume' in to ? storage.open(to) : connectHere(config.engineSocket, to),
-    probe: (...asked) => probeTask(config.engineSocket, ...asked),
+      to && 'volume' in to ? storage.open(to) : connectLocally(config.engineSocket, to),
+    probe: (...args) => probeTask(config.engineSocket, ...args),
     connect: (identity, servers, report, signal) =>
       openBus(
         {

@@ -24,7 +24,7 @@ export const requestText = (start: string, headers: object): string =>
   );
 
 /** Returns a request without a Host header, which servers reject before the application sees it. */
-export const malformed = (host: string, from?: string): string =>
+export const malformedRequest = (host: string, from?: string): string =>
   requestText('OPTIONS *', proxyHeaders(host, from));
 
 /** Sends a request and returns the response's first bytes: '' if the peer closes, undefined if it is silent until the scope aborts. */

@@ -13,9 +13,12 @@ table ip held {
 }`;
 
 /** Makes connection attempts to these backends (`ADDRESS:PORT`) wait instead of failing. The list replaces that of the last call. */
-export async function holdIn(namespace: string, backends: readonly string[]): Promise<void> {
+export async function holdConnectionsIn(
+  namespace: string,
+  backends: readonly string[],
+): Promise<void> {
   await runIn(namespace, ['nft', '-f', '-'], rulesFor(backends));
   // Retry once per second. Before Linux 6.5 this setting is missing, and the pauses double.
-  const evenly = ['sysctl', '-qw', 'net.ipv4.tcp_syn_linear_timeouts=127'];
-  if (backends.length > 0) await runIn(namespace, evenly).catch(() => undefined);
+  const linearRetries = ['sysctl', '-qw', 'net.ipv4.tcp_syn_linear_timeouts=127'];
+  if (backends.length > 0) await runIn(namespace, linearRetries).catch(() => undefined);
 }

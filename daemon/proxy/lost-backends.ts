@@ -5,7 +5,7 @@ import { placeOf, reasonOf } from './site-probe.ts';
 import { runIn } from './run-in.ts';
 
 /** A host counts as lost after both probes time out. Together they outlast the default grace period of its tasks. */
-const patienceMs = { kernel: 8_000, application: 8_000 } as const;
+const timeoutMs = { kernel: 8_000, application: 8_000 } as const;
 
 /** Returns the `ADDRESS:PORT` of the peers that a proxy has connected to. */
 export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
@@ -18,15 +18,15 @@ export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
  * Reports whether a backend's host is alive. It first tries a closed port, which a kernel refuses however busy the application is.
  * A container's own firewall may drop that attempt, so it then tries the application's port.
  */
-async function answers(dial: Dial, { host, port }: HostPort): Promise<boolean> {
-  const at = (to: HostPort, ms: number): Promise<boolean> =>
+async function isHostAlive(dial: Dial, { host, port }: HostPort): Promise<boolean> {
+  const respondsAt = (to: HostPort, ms: number): Promise<boolean> =>
     dial(to, ms).then(
       (socket) => Boolean(socket.destroy()),
       (error: unknown) => !/^E(TIMEDOUT|HOSTUNREACH|NETUNREACH)$/.test(reasonOf(error)),
     );
   return (
-    (await at({ host, port: probePort }, patienceMs.kernel)) ||
-    at({ host, port }, patienceMs.application)
+    (await respondsAt({ host, port: probePort }, timeoutMs.kernel)) ||
+    respondsAt({ host, port }, timeoutMs.application)
   );
 }
 
@@ -38,7 +38,7 @@ export async function cutSilent(
 ): Promise<readonly string[]> {
   if (peers.length === 0) return [];
   const dial = dialerIn(namespace, scope);
-  const isAlive = await Promise.all(peers.map((peer) => answers(dial, placeOf(peer))));
+  const isAlive = await Promise.all(peers.map((peer) => isHostAlive(dial, placeOf(peer))));
   const silent = peers.filter((_, i) => !isAlive[i]);
   for (const peer of silent) await runIn(namespace, ['ss', '-Hnt4', '--kill', 'dst', peer]);
   return silent;

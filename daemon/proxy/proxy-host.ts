@@ -14,7 +14,7 @@ import { taskSandbox } from '../../engine/engine-facts.ts';
 import { ifMissing } from '../../lib/missing.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import { dialerIn } from '../task-network.ts';
-import { holdIn } from './held-connections.ts';
+import { holdConnectionsIn } from './held-connections.ts';
 import { cutSilent, peersIn } from './lost-backends.ts';
 import { SiteProbe, tasksIn } from './site-probe.ts';
 import { RoutedSandbox } from './routed-sandbox.ts';
@@ -35,7 +35,7 @@ export class TraefikHost implements ProxyHost {
   #awaited: readonly string[] = [];
   readonly #held = new Map<string, readonly string[]>();
   /** The URLs of the backends whose protocol was verified. */
-  readonly #speaking = new Set<string>();
+  readonly #verifiedUrls = new Set<string>();
   #responder:
     | { readonly key: string; readonly server: Server; readonly ready: Promise<unknown> }
     | undefined;
@@ -57,8 +57,8 @@ export class TraefikHost implements ProxyHost {
     const backends = new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn)));
     for (const one of this.#backends) if (!backends.has(one)) this.#former.add(one);
     this.#backends = backends;
-    for (const url of this.#speaking)
-      if (!backends.has(url.replace(/^.*\//m, ''))) this.#speaking.delete(url);
+    for (const url of this.#verifiedUrls)
+      if (!backends.has(url.replace(/^.*\//m, ''))) this.#verifiedUrls.delete(url);
     const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
     this.#awaited = awaitedBackends(sites);
     for (const id of this.#held.keys()) if (!taskIds.includes(id)) this.#held.delete(id);
@@ -74,7 +74,7 @@ export class TraefikHost implements ProxyHost {
     if (sameData(awaited, this.#held.get(taskId))) return;
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return;
-    await holdIn(namespace, awaited);
+    await holdConnectionsIn(namespace, awaited);
     this.#held.set(taskId, awaited);
   }
 
@@ -101,7 +101,7 @@ export class TraefikHost implements ProxyHost {
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];
     return untilDone(scope, (own) =>
-      new SiteProbe(dialerIn(namespace, own), this.#speaking).check(sites, version),
+      new SiteProbe(dialerIn(namespace, own), this.#verifiedUrls).check(sites, version),
     );
   }
 

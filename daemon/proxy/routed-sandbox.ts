@@ -16,7 +16,7 @@ import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
  * When to try connecting to unlisted ports. The kernel lists no listener for a port that is redirected or served by a
  * sandboxed runtime.
  */
-const trial = { afterLooks: 10, everyLooks: 5, portsMax: 4, limitMs: 500 } as const;
+const trial = { afterSamples: 10, everySamples: 5, portsMax: 4, limitMs: 500 } as const;
 
 const rulesText = (forwards: readonly string[]): string => forwardsTable('listeners', forwards);
 
@@ -26,7 +26,7 @@ export class RoutedSandbox implements RoutedTask {
   readonly #task: Task;
   readonly #namespace: TaskNamespace;
   #rules = rulesText([]);
-  #looks = 0;
+  #samples = 0;
   #unlisted: readonly TcpListener[] = [];
 
   constructor(engineSocket: string, task: Task) {
@@ -50,7 +50,7 @@ export class RoutedSandbox implements RoutedTask {
   async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
     const { serviceLabels: labels } = this.#task;
     // on a kernel without these rules, a WebSocket is closed as late as an event stream
-    if (this.#looks === 0) await noteUpgrades(namespace).catch(() => undefined);
+    if (this.#samples === 0) await noteUpgrades(namespace).catch(() => undefined);
     const listed = (await listenersOf(namespace)).flatMap(({ key, address }) =>
       key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : [],
     );
@@ -62,8 +62,8 @@ export class RoutedSandbox implements RoutedTask {
       await runIn(namespace, ['nft', '-f', '-'], rulesText(forwards));
       this.#rules = rulesText(forwards);
     }
-    const isTrial = this.#task.sockets !== undefined || this.#looks >= trial.afterLooks;
-    if (this.#looks++ % trial.everyLooks === 0 && isTrial)
+    const isTrial = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
+    if (this.#samples++ % trial.everySamples === 0 && isTrial)
       this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));
     const reach = reachOf([...listed, ...this.#unlisted], address, wanted);
     const named = exposed.slice(0, limits.taskSocketsMax);

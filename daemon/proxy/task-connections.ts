@@ -37,15 +37,15 @@ export function connectionsIn(listing: string, upgrades: string): readonly Conne
   const upgraded = new Set(upgrades.match(/[\d.]+ \. \d+ \. \d+/g));
   return Array.from(listing.matchAll(socketLine), ([, queued, port, address, from, info = '']) => {
     // oxlint-disable-next-line regex/linear-time -- the names are plain words, and nothing follows the only quantifier
-    const figure = (name: string): number => Number(RegExp(` ${name}:(\\d+)`).exec(info)?.[1] ?? 0);
+    const metric = (name: string): number => Number(RegExp(` ${name}:(\\d+)`).exec(info)?.[1] ?? 0);
     return {
       peer: `${address}:${from}`,
       port: Number(port),
       isUpgraded: upgraded.has(`${address} . ${from} . ${port}`),
-      sentBytes: figure('bytes_sent'),
+      sentBytes: metric('bytes_sent'),
       queuedBytes: Number(queued),
-      sentAgoMs: figure('lastsnd'),
-      receivedAgoMs: figure('lastrcv'),
+      sentAgoMs: metric('lastsnd'),
+      receivedAgoMs: metric('lastrcv'),
     };
   });
 }

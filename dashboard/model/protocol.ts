@@ -22,10 +22,10 @@
  */
 
 import type { EventData } from '../../domain/interface/events/schemas.ts';
-import type { Outcome } from '../../api/watch/answers.ts';
+import type { Outcome } from '../../api/watch/responses.ts';
 import type { Changes, Whole } from '../../api/watch/rows.ts';
 
-export type * from '../../api/watch/answers.ts';
+export type * from '../../api/watch/responses.ts';
 export * from '../../api/watch/rows.ts';
 
 /** A line of `GET /api/watch`. */

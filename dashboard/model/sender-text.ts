@@ -7,14 +7,14 @@ export interface Sender {
 }
 
 /** Splits a sender into kind and name, such as `client` and `ci`. The name may contain spaces. */
-export const wordsOf = (by: string): readonly string[] => by.split(/ (.*)/s, 2);
+export const kindAndNameOf = (by: string): readonly string[] => by.split(/ (.*)/s, 2);
 
 /** Formats a sender for display, such as `client ci`, `node h1, user alice` or `natswarm`. */
 export function senderText(
   { by = 'natswarm', via }: Sender,
   hostnameOf: (nodeId: string) => string | undefined,
 ): string {
-  const [kind = '', name = ''] = wordsOf(by);
+  const [kind = '', name = ''] = kindAndNameOf(by);
   const sender = [kind, hostnameOf(name) || name].filter(Boolean).join(' ');
   if (via === undefined) return sender;
   const [, fingerprint = '', owner = ''] = /^certificate (\S+) ?(.*)/s.exec(via) ?? [];

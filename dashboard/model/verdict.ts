@@ -4,7 +4,7 @@ import type { Status } from './protocol.ts';
 import { cellState } from './protocol.ts';
 import type { State } from './state.ts';
 import { distinctName, isUpdating, totalsOf } from './tally.ts';
-import { clock, figure, many } from './words.ts';
+import { clock, formatNumber, many } from './words.ts';
 
 /** The page's connection to the server. */
 export type Connection =
@@ -55,7 +55,7 @@ function calmTitle({ services, nodes }: State, isPast: boolean): string {
 
 function countsOf(state: State): string {
   const { nodes, ready, wanted, running, services } = totalsOf(state);
-  const ofNodes = `${figure(ready)} of ${many(nodes, 'node')} ready`;
+  const ofNodes = `${formatNumber(ready)} of ${many(nodes, 'node')} ready`;
   if (services === 0) return ofNodes;
   const updating = state.services.filter((service) => service !== null && isUpdating(service));
   const [first] = updating;
@@ -65,7 +65,7 @@ function countsOf(state: State): string {
       : first
         ? `. ${distinctName(state, first)} is being updated`
         : '';
-  return `${ofNodes}, ${figure(running)} of ${many(wanted, 'task')} running${rolls}`;
+  return `${ofNodes}, ${formatNumber(running)} of ${many(wanted, 'task')} running${rolls}`;
 }
 
 function leaderless({ nodes }: State): Verdict {

@@ -38,19 +38,19 @@ export function moment(at: number, now: number): string {
 }
 
 /** Formats a rounded number with non-breaking spaces between thousands: `10 000`. */
-export const figure = (value: number): string =>
+export const formatNumber = (value: number): string =>
   // oxlint-disable-next-line regex/linear-time -- a formatted number has at most 24 characters
   String(Math.round(value)).replaceAll(/\B(?=(\d{3})+$)/g, '\u00a0');
 
 /** Formats a count with its noun: `1 task`, `3 tasks`. */
 export const many = (count: number, what: string): string =>
-  `${figure(count)} ${what}${count === 1 ? '' : 's'}`;
+  `${formatNumber(count)} ${what}${count === 1 ? '' : 's'}`;
 
 /** Returns the counts that are not zero, such as `2 running`. The most important come first, because a narrow terminal cuts off the rest. */
 export function jobCountWords(jobs: JobCounts): readonly string[] {
   const words = (['running', 'queued', 'failed', 'succeeded', 'cancelled'] as const)
     .filter((state) => jobs[state] > 0)
-    .map((state) => `${figure(jobs[state])} ${state}`);
+    .map((state) => `${formatNumber(jobs[state])} ${state}`);
   return words.length > 0 ? words : ['no jobs'];
 }
 

@@ -1,4 +1,4 @@
-import { differing } from '../../api/clients/changed-fields.ts';
+import { differingFields } from '../../api/clients/changed-fields.ts';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { imageName } from '../../api/watch/row-of.ts';
 import { compareText } from '../../domain/common/ids.ts';
@@ -104,7 +104,7 @@ function rollbackOf(spec: DockerService['Spec'], previous: DockerService['Spec']
   return {
     ...(shortImageName(from) !== shortImageName(to) && { image: to }),
     ...(isResized && replicas !== undefined && { replicas }),
-    fields: [...differing(spec, previous)].filter((name) => !named.includes(name)),
+    fields: [...differingFields(spec, previous)].filter((name) => !named.includes(name)),
   };
 }
 

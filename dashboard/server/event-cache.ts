@@ -8,7 +8,7 @@ type Event = PastPage['events'][number];
 
 export const newestMax = 5_000;
 /** Limit for cached queries. */
-const questionsMax = 8;
+const queriesMax = 8;
 /** How long a result is reused, ms. */
 const freshMs = 1_000;
 
@@ -52,7 +52,7 @@ export class EventCache {
       next.catch(() => last),
     );
     const [oldest] = this.#known.keys();
-    if (oldest !== undefined && this.#known.size > questionsMax) this.#known.delete(oldest);
+    if (oldest !== undefined && this.#known.size > queriesMax) this.#known.delete(oldest);
     const { events, hasGap } = await next;
     return { events: events.filter(({ time }) => Date.parse(time) >= since), hasGap };
   }

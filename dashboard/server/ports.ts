@@ -4,7 +4,7 @@ import type { Status } from '../model/protocol.ts';
 
 /** The daemon's API. Requests reject with an `HttpError`. */
 export interface DaemonApi {
-  ask<T>(request: { method: string; path: string; body?: object | undefined }): Promise<T>;
+  sendRequest<T>(request: { method: string; path: string; body?: object | undefined }): Promise<T>;
   get<T>(path: string): Promise<T>;
   /** Requests a streaming response, which ends when the scope aborts. */
   stream(path: string, scope: AbortSignal): Promise<IncomingMessage>;

@@ -1,5 +1,5 @@
 import { type Place, RecentLines } from '../../api/watch/recent-lines.ts';
-import type { TroubleRow } from '../../api/watch/rows.ts';
+import type { ProblemRow } from '../../api/watch/rows.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import { fromWhole, type State, toWhole, withChanges } from '../model/state.ts';
@@ -29,7 +29,7 @@ export class Relay {
   readonly #pages = new Set<Page>();
   #state: State | undefined;
   /** When the last line arrived, ms by the monotonic clock. */
-  #heardAt = 0;
+  #receivedAt = 0;
   #recent: RecentLines | undefined;
   /** Set while there is no connection. */
   #status: Status | undefined;
@@ -58,7 +58,7 @@ export class Relay {
     const missed = from && this.#recent?.after(from);
     const known = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
     // The page adds this to its clock, and the daemon accepts only whole milliseconds.
-    const ms = Math.round(performance.now() - this.#heardAt);
+    const ms = Math.round(performance.now() - this.#receivedAt);
     const age = this.#state ? lineOf({ kind: 'age', ms }) : '';
     const first = known + age + (this.#status ? lineOf(this.#status) : '');
     if (first !== '') page.write(first);
@@ -112,7 +112,7 @@ export class Relay {
     const line = this.#ports.hasLogs ? all : withoutErrors(all);
     const text = line === all ? `${received}\n` : lineOf(line);
     this.#status = undefined;
-    this.#heardAt = performance.now();
+    this.#receivedAt = performance.now();
     if (line.kind === 'whole') {
       this.#state = fromWhole(line);
       this.#recent = new RecentLines(line);
@@ -131,7 +131,7 @@ export class Relay {
 const lineOf = (line: Line): string => `${JSON.stringify(line)}\n`;
 
 /** Blanks the reason of a service's or release's problem, because it may quote a task's error. */
-const withoutError = (row: TroubleRow): TroubleRow =>
+const withoutError = (row: ProblemRow): ProblemRow =>
   row.services === undefined && row.kind !== 'release-failed' ? row : { ...row, why: '' };
 
 const withoutErrors = <T extends Whole | Changes>(line: T): T =>

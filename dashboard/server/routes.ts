@@ -20,19 +20,19 @@ import type { Action, Outcome, PastState, Preview, Why } from '../model/protocol
 import type { DaemonApi } from './ports.ts';
 import { previewRollback, rollBack } from './release-rollback.ts';
 
-export interface Asked {
+export interface RouteRequest {
   /** The value of `ID` in the path. */
   readonly id: string;
   readonly query: URLSearchParams;
 }
 
 /** The handler of a GET route. It resolves with the response's JSON, and rejects with an `HttpError`. */
-type Answer = (asked: Asked) => Promise<object>;
+type ReadRoute = (request: RouteRequest) => Promise<object>;
 
-const operationsOf = (daemon: DaemonApi) => callOver((request) => daemon.ask(request));
+const operationsOf = (daemon: DaemonApi) => callOver((request) => daemon.sendRequest(request));
 
 /** Returns the GET routes, by their paths below `/api/`. */
-export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, Answer>> {
+export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, ReadRoute>> {
   const cache = new EventCache(daemon, () => performance.now());
   const tasksOf = (kind: 'service' | 'node', id: string): Promise<readonly DockerTask[]> =>
     daemon.get(`${filtered('/tasks', { [kind]: [id] })}&natswarm-limit=${tasksMax + 1}`);
@@ -117,11 +117,11 @@ export function writeRoutes(
       if (action.do === 'rebalance') return rebalancing(daemon);
       if (action.do === 'release-rollback') return previewRollback(operationsOf(daemon), action);
       const { command, commandBody, version, words } = await stepOf(action);
-      const asked = { command, body: commandBody };
-      const outcome = await daemon.ask<Outcome>({
+      const request = { command, body: commandBody };
+      const outcome = await daemon.sendRequest<Outcome>({
         method: 'POST',
         path: '/natswarm/preview',
-        body: asked,
+        body: request,
       });
       return { ...outcome, version, command: words } satisfies Preview;
     },
@@ -142,7 +142,7 @@ export function writeRoutes(
       }
       const step = await stepOf(action);
       assertPreviewed(action, step.version);
-      await daemon.ask({ method: 'POST', path: step.path, body: step.body });
+      await daemon.sendRequest({ method: 'POST', path: step.path, body: step.body });
       return {};
     },
   };

@@ -3,7 +3,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { errorText } from '../../domain/common/errors.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import type { Report } from '../../lib/report.ts';
-import { LineStream, readBody, send, sendJson } from './answer.ts';
+import { LineStream, readBody, send, sendJson } from './response.ts';
 import { hasToken, isKnownHost, safeHeaders } from './guard.ts';
 import { sendLogs } from './log-route.ts';
 import type { PageFile } from './page-files.ts';
@@ -37,7 +37,7 @@ export function createDashboard(options: DashboardOptions): Server {
   const { tls, log } = options;
   const relay = new Relay(options);
   const api = apiOf(options, relay);
-  const answer = (req: IncomingMessage, res: ServerResponse): void => {
+  const handleRequest = (req: IncomingMessage, res: ServerResponse): void => {
     for (const [name, value] of Object.entries(safeHeaders)) res.setHeader(name, value);
     respond(options, api, req, res).catch((error: unknown) => {
       if (res.headersSent) return res.destroy();
@@ -49,8 +49,8 @@ export function createDashboard(options: DashboardOptions): Server {
   const bounds = { maxHeaderSize: headBytesMax, requestTimeout: arrivalMs };
   const server =
     tls === undefined
-      ? createServer(bounds, answer)
-      : createTlsServer({ ...bounds, ...tls, minVersion: 'TLSv1.2' }, answer);
+      ? createServer(bounds, handleRequest)
+      : createTlsServer({ ...bounds, ...tls, minVersion: 'TLSv1.2' }, handleRequest);
   server.maxConnections = connectionsMax;
   server.once('close', () => relay.close());
   return server;

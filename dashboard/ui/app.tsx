@@ -15,7 +15,7 @@ import { WhatToDo } from './states.tsx';
 import { Top } from './top.tsx';
 import { Volume } from './volumes.tsx';
 
-function Left() {
+function LeftPane() {
   const { view } = address.value;
   const { value: now } = connection;
   if (!shown.value && now.kind === 'status') return <WhatToDo status={now.status} />;
@@ -74,7 +74,7 @@ export function App() {
       <Top onFind={() => (isSearching.value = true)} />
       <main id="left">
         <PastNotice />
-        <Left />
+        <LeftPane />
       </main>
       {shown.value && <SwarmMap />}
       {shown.value && <Strip />}

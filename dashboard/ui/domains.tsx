@@ -1,20 +1,18 @@
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import { isPast } from './model.ts';
 import { Columns, Unknown } from './parts.tsx';
 
 /** Renders the HTTPS proxy's domains with their routes and certificates. It is empty for a past state. */
 export function Domains() {
-  const { answer = [], error } = useAnswer<readonly ApiDomain[]>(
-    isPast.value ? undefined : 'domains',
-  );
+  const { data = [], error } = useFetch<readonly ApiDomain[]>(isPast.value ? undefined : 'domains');
   if (error !== undefined) return <Unknown what="Domains" error={error} />;
-  if (answer.length === 0) return null;
+  if (data.length === 0) return null;
   return (
     <table class="domains" aria-label="Domains">
       <Columns names={['Domain', 'Status']} />
       <tbody>
-        {answer.map(({ ID, Routes, ExpiresAt, Status, Reason, Error: error = Reason }) => (
+        {data.map(({ ID, Routes, ExpiresAt, Status, Reason, Error: error = Reason }) => (
           <tr key={ID}>
             <td>
               {ID}

@@ -11,7 +11,7 @@ export const SILENCE_MS = 25_000;
 const PAUSES = [1, 2, 5];
 
 /** The callbacks that receive what the stream reports. */
-export interface Seen {
+export interface StreamListener {
   /**
    * Receives a new state.
    * @param ageMs how long ago the daemon sent it
@@ -30,7 +30,7 @@ export interface Timing {
 /** Reads the state stream and reconnects, until the signal aborts or the server refuses the token. Returns the last state. */
 export async function follow(
   server: Server,
-  seen: Seen,
+  listener: StreamListener,
   { now, wait }: Timing,
   signal: AbortSignal,
   from?: State,
@@ -49,11 +49,11 @@ export async function follow(
         timer = watchSilence(silence, wait);
         failures = 0;
         lastAt = now();
-        state = take(line, state, seen);
+        state = take(line, state, listener);
       }
     } catch (error) {
       if (error instanceof HttpError && (error.status === 401 || error.status === 403)) {
-        seen.connection({ kind: 'refused', message: error.message });
+        listener.connection({ kind: 'refused', message: error.message });
         return state;
       }
       // invalid data: start with the whole state again
@@ -64,7 +64,7 @@ export async function follow(
     if (signal.aborted) break;
     const again = PAUSES[Math.min(failures, PAUSES.length - 1)] ?? 5;
     failures += 1;
-    seen.connection({ kind: 'offline', again, ...(lastAt !== undefined && { since: lastAt }) });
+    listener.connection({ kind: 'offline', again, ...(lastAt !== undefined && { since: lastAt }) });
     await wait(again * 1000, signal);
   }
   return state;
@@ -83,19 +83,19 @@ function watchSilence(silence: AbortController, wait: Timing['wait']): AbortCont
   return timer;
 }
 
-function take(line: Line, state: State | undefined, seen: Seen): State | undefined {
+function take(line: Line, state: State | undefined, listener: StreamListener): State | undefined {
   if (line.kind === 'access') {
-    seen.access(line);
+    listener.access(line);
     return state;
   }
   if (line.kind === 'status') {
-    seen.connection({ kind: 'status', status: line });
+    listener.connection({ kind: 'status', status: line });
     return state;
   }
   const changed = line.kind === 'changes' && state ? withChanges(state, line) : state;
   const next = line.kind === 'whole' ? fromWhole(line) : changed;
   if (!next) return undefined;
-  seen.state(next, line.kind === 'age' ? line.ms : 0);
-  seen.connection({ kind: 'live' });
+  listener.state(next, line.kind === 'age' ? line.ms : 0);
+  listener.connection({ kind: 'live' });
   return next;
 }

@@ -37,7 +37,7 @@ for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name)
 const wait = (ms: number, abort: AbortSignal): Promise<void> => pause(systemClock, ms, abort);
 
 let offset = 0;
-const seen = {
+const listener = {
   state: (state: NonNullable<typeof present.value>, ageMs: number): void => {
     offset = state.at + ageMs - Date.now();
     // the clock otherwise ticks once a second
@@ -60,19 +60,19 @@ const OFFER_MS = 500;
 
 async function followWith(current: string, scope: AbortSignal): Promise<void> {
   if (current === '') await wait(OFFER_MS, scope);
-  await follow(server, seen, { now: Date.now, wait }, scope, present.peek());
+  await follow(server, listener, { now: Date.now, wait }, scope, present.peek());
   // it only ends by itself if the token was refused
   if (!scope.aborted) dropToken();
 }
 
 /** Follows the state stream only while the page is visible, because browsers allow only six connections to one address. */
-function followWhileSeen(): void {
+function followWhileVisible(): void {
   document.addEventListener('visibilitychange', () => (isVisible.value = !document.hidden));
   effect(() => {
     if (!isVisible.value) return undefined;
     const scope = new AbortController();
     followWith(token.value, scope.signal).catch((error: unknown) =>
-      seen.connection({ kind: 'refused', message: String(error) }),
+      listener.connection({ kind: 'refused', message: String(error) }),
     );
     return () => scope.abort();
   });
@@ -90,7 +90,7 @@ effect(() => {
 addEventListener('storage', () => showMutes(currentMutes()));
 followAddress();
 shareToken();
-followWhileSeen();
+followWhileVisible();
 followEvents();
 followMoment();
 render(<App />, document.body);

@@ -1,7 +1,7 @@
 /** The page's data as signals; components that read one are rendered again when it changes. */
 
 import { computed, effect, signal } from '@preact/signals';
-import type { Access, PastEvent, TroubleRow } from '../model/protocol.ts';
+import type { Access, PastEvent, ProblemRow } from '../model/protocol.ts';
 import { type Address, formatAddress, parseAddress, tokenIn, type View } from './address.ts';
 import type { Note } from './map/scene.ts';
 import { changeMutes, lastingMutes, type Mutes } from './mutes.ts';
@@ -45,7 +45,7 @@ export const shown = computed(() => (isPast.value ? past.value : present.value))
 /** The time of the shown state; ages are relative to it. */
 export const shownAt = computed(() => address.value.at ?? now.value);
 /** The shown time, rounded down to 10 s, for values that need no exact time. */
-export const minute = computed(() => Math.floor(shownAt.value / 10_000) * 10_000);
+export const coarseTime = computed(() => Math.floor(shownAt.value / 10_000) * 10_000);
 
 export const cells = computed(() => shown.value?.cells);
 export const running = computed(() => (cells.value ? countRunning(cells.value) : []));
@@ -71,24 +71,24 @@ const setMutes = (change: (mutes: Mutes) => Mutes): void => showMutes(changeMute
 /** Ends the mutes of problems that have ended. */
 export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));
 
-export const toggleMuted = ({ key, since = 0 }: TroubleRow): void =>
+export const toggleMuted = ({ key, since = 0 }: ProblemRow): void =>
   setMutes((mutes) => {
     const { [key]: _, ...others } = mutes;
     return muted.value.has(key) ? others : { ...others, [key]: Math.max(since, now.value) };
   });
 
-export const troubles = computed(() => shown.value?.troubles ?? []);
+export const problems = computed(() => shown.value?.troubles ?? []);
 
 /** The problems and the notices. */
-export const findings = computed(() => [...troubles.value, ...(shown.value?.notices ?? [])]);
+export const findings = computed(() => [...problems.value, ...(shown.value?.notices ?? [])]);
 
 export const verdict = computed(() => {
   const { at } = address.value;
   const seen = {
     state: shown.value,
     connection: connection.value,
-    count: troubles.value.length,
-    muted: troubles.value.filter(({ key }) => muted.value.has(key)).length,
+    count: problems.value.length,
+    muted: problems.value.filter(({ key }) => muted.value.has(key)).length,
   };
   return verdictOf(at === undefined ? seen : { ...seen, past: at });
 });
@@ -127,7 +127,7 @@ export const focus = computed((): ReadonlySet<number> | undefined => {
 export const mutedNodes = computed(
   (): ReadonlySet<number> =>
     new Set(
-      troubles.value.flatMap(({ key, nodes = [] }) => (muted.value.has(key) ? [...nodes] : [])),
+      problems.value.flatMap(({ key, nodes = [] }) => (muted.value.has(key) ? [...nodes] : [])),
     ),
 );
 

@@ -15,8 +15,8 @@ export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
   Object.fromEntries(
     Object.entries(mutes).flatMap(([key, seenAt]) => {
       if (typeof seenAt !== 'number') return [];
-      const trouble = troubles.find((one) => one.key === key);
-      if (trouble) return (trouble.since ?? 0) <= seenAt ? [[key, Math.max(seenAt, at)]] : [];
+      const problem = troubles.find((one) => one.key === key);
+      if (problem) return (problem.since ?? 0) <= seenAt ? [[key, Math.max(seenAt, at)]] : [];
       return key.startsWith(loopKeyPrefix) && at - seenAt < DAY ? [[key, seenAt]] : [];
     }),
   );

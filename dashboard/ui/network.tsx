@@ -1,16 +1,16 @@
 import type { FileRow, NetworkDetails, PageService } from '../model/protocol.ts';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import { hrefOf, isPast, running, shown } from './model.ts';
 import { Age, Back, Facts, Gone, Title } from './parts.tsx';
 import { numberOf } from '../model/state.ts';
 import { inOrder, shortName } from '../model/tally.ts';
-import { figure, many } from '../model/words.ts';
+import { formatNumber, many } from '../model/words.ts';
 
 export function Network({ id }: { readonly id: string }) {
   const state = shown.value;
   const network = state?.networks[numberOf(state.networks, id)];
   const path = network && !isPast.value ? `networks/${encodeURIComponent(network.id)}` : undefined;
-  const { answer: details, error } = useAnswer<NetworkDetails>(path);
+  const { data: details, error } = useFetch<NetworkDetails>(path);
   if (!state) return null;
   if (!network) return <Gone what="network" />;
   const services = inOrder(state.services).filter(([, each]) =>
@@ -63,7 +63,7 @@ function Users(props: {
               <td>
                 <a href={hrefOf({ kind: 'service', id: service.id })}>{shortName(service)}</a>
               </td>
-              <td class="count">{figure(running.value[number] ?? 0)}</td>
+              <td class="count">{formatNumber(running.value[number] ?? 0)}</td>
               <td class="quiet wide">{props.more?.(service)}</td>
             </tr>
           ))}
@@ -75,7 +75,7 @@ function Users(props: {
 
 /** Renders a secret or config with the services that use it, without its content. */
 export function File({ id }: { readonly id: string }) {
-  const { answer: files, error } = useAnswer<readonly FileRow[]>('files');
+  const { data: files, error } = useFetch<readonly FileRow[]>('files');
   const state = shown.value;
   if (error !== undefined) return <p class="error">{error}</p>;
   if (!state || !files) return null;

@@ -7,10 +7,10 @@ import {
 } from '../../domain/common/task-state.ts';
 import { cellState, type NodeDetails, type PageNode } from '../model/protocol.ts';
 import { NodeActions } from './act/buttons.tsx';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import { availabilityOf, isDown, roleOf } from './map/scene.ts';
-import { hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
-import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
+import { hrefOf, isPast, shown, shownAt, problems } from './model.ts';
+import { Age, Back, Facts, Gone, Reasons, ShowMore, Title, ProblemDetails } from './parts.tsx';
 import { Sign } from './sign.tsx';
 import { UsageOfNode } from './usage.tsx';
 import { numberOf, type State } from '../model/state.ts';
@@ -24,10 +24,10 @@ export function Node({ id }: { readonly id: string }) {
   const node = state?.nodes[number];
   const path = node && !isPast.value ? `nodes/${encodeURIComponent(node.id)}` : undefined;
   const revision = `${node?.state} ${node?.availability} ${node?.manager} ${node?.stopping}`;
-  const { answer: details, error } = useAnswer<NodeDetails>(path, revision);
+  const { data: details, error } = useFetch<NodeDetails>(path, revision);
   if (!state) return null;
   if (!node) return <Gone what="node" />;
-  const wrong = troubles.value.filter(({ nodes }) => nodes?.includes(number));
+  const ownProblems = problems.value.filter(({ nodes }) => nodes?.includes(number));
   const words = [
     roleOf(state, number, node) || 'worker',
     node.state,
@@ -38,12 +38,12 @@ export function Node({ id }: { readonly id: string }) {
     <>
       <Back />
       <Title name={node.name}>{words.filter(Boolean).join(', ')}</Title>
-      {wrong.map((trouble) => (
-        <Wrong key={trouble.key} trouble={trouble} />
+      {ownProblems.map((problem) => (
+        <ProblemDetails key={problem.key} problem={problem} />
       ))}
       {!isPast.value && <NodeActions node={node} />}
       {error !== undefined && <p class="error">{error}</p>}
-      {details && details.reasons.length > 0 && wrong.length === 0 && (
+      {details && details.reasons.length > 0 && ownProblems.length === 0 && (
         <Reasons reasons={details.reasons} />
       )}
       {node.stopping !== undefined && <Stopping count={node.stopping} details={details} />}

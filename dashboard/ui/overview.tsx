@@ -1,9 +1,9 @@
 import { useEffect } from 'preact/hooks';
-import type { PageService, TroubleRow } from '../model/protocol.ts';
+import type { PageService, ProblemRow } from '../model/protocol.ts';
 import { cellState } from '../model/protocol.ts';
 import type { View } from './address.ts';
-import { hovered, hrefOf, isPast, muted, running, shown, shownAt, troubles } from './model.ts';
-import { Age, Columns, Mute, signOfTrouble } from './parts.tsx';
+import { hovered, hrefOf, isPast, muted, running, shown, shownAt, problems } from './model.ts';
+import { Age, Columns, Mute, signOfProblem } from './parts.tsx';
 import { Recent } from './past/recent.tsx';
 import { Sign } from './sign.tsx';
 import type { State } from '../model/state.ts';
@@ -17,7 +17,7 @@ import {
   templateTitle,
 } from '../model/tally.ts';
 import type { Sign as Kind } from '../model/verdict.ts';
-import { clock, DAY, figure, jobCountWords, many, moment, tagOf } from '../model/words.ts';
+import { clock, DAY, formatNumber, jobCountWords, many, moment, tagOf } from '../model/words.ts';
 import { Domains } from './domains.tsx';
 import { Releases } from './releases.tsx';
 import { SwarmUsage } from './usage.tsx';
@@ -31,10 +31,10 @@ export function Overview() {
   const updates = services.filter(([, service]) => isUpdating(service));
   return (
     <>
-      {troubles.value.length > 0 && (
+      {problems.value.length > 0 && (
         <ol class="list" aria-label="Problems">
-          {troubles.value.map((trouble) => (
-            <Trouble key={trouble.key} trouble={trouble} state={state} />
+          {problems.value.map((problem) => (
+            <ProblemItem key={problem.key} problem={problem} state={state} />
           ))}
         </ol>
       )}
@@ -54,7 +54,7 @@ export function Overview() {
       {state.notices.length > 0 && (
         <ol class="list" aria-label="Notices">
           {state.notices.map((notice) => (
-            <Trouble key={notice.key + notice.what} trouble={notice} state={state} />
+            <ProblemItem key={notice.key + notice.what} problem={notice} state={state} />
           ))}
         </ol>
       )}
@@ -78,7 +78,7 @@ const Encryption = ({ state }: { readonly state: State }) => (
 );
 
 /** Returns the view that explains the problem; undefined for a problem of the whole swarm. */
-function viewOf({ services, nodes, stack, volume }: TroubleRow, state: State): View | undefined {
+function viewOf({ services, nodes, stack, volume }: ProblemRow, state: State): View | undefined {
   const service = state.services[services?.[0] ?? -1];
   const node = state.nodes[nodes?.[0] ?? -1];
   if (service) return { kind: 'service', id: service.id };
@@ -87,24 +87,24 @@ function viewOf({ services, nodes, stack, volume }: TroubleRow, state: State): V
   return volume === undefined ? undefined : { kind: 'volume', id: volume };
 }
 
-function Trouble({ trouble, state }: { readonly trouble: TroubleRow; readonly state: State }) {
-  const view = viewOf(trouble, state);
-  const isMuted = muted.value.has(trouble.key);
+function ProblemItem({ problem, state }: { readonly problem: ProblemRow; readonly state: State }) {
+  const view = viewOf(problem, state);
+  const isMuted = muted.value.has(problem.key);
   const row = (
     <>
-      <Sign kind={signOfTrouble(trouble)} />
+      <Sign kind={signOfProblem(problem)} />
       <h2>
-        <b>{trouble.title}</b> {trouble.what}
+        <b>{problem.title}</b> {problem.what}
       </h2>
-      <Age at={trouble.since} />
+      <Age at={problem.since} />
       <p>
-        {trouble.why}
-        {isMuted && ' Muted until it changes or ends.'} {!view && <Mute trouble={trouble} />}
+        {problem.why}
+        {isMuted && ' Muted until it changes or ends.'} {!view && <Mute problem={problem} />}
       </p>
     </>
   );
   return (
-    <li class={isMuted || trouble.severity === 'notice' ? 'known' : undefined}>
+    <li class={isMuted || problem.severity === 'notice' ? 'known' : undefined}>
       {view ? (
         <a class="row" href={hrefOf(view)}>
           {row}
@@ -133,13 +133,13 @@ export function Progress(props: { readonly number: number; readonly state: State
     <>
       <progress value={done} max={Math.max(1, own.length)} aria-label="Updated tasks" />
       <p>
-        {figure(done)} of {many(own.length, 'task')} updated.{words}
+        {formatNumber(done)} of {many(own.length, 'task')} updated.{words}
       </p>
     </>
   );
 }
 
-export function versions({ image, update }: PageService): string {
+export function updateText({ image, update }: PageService): string {
   const isBack = update?.state.startsWith('rollback') === true;
   if (update?.from === undefined) return isBack ? 'is being rolled back' : 'is being updated';
   return `${isBack ? 'back ' : ''}${tagOf(update.from)} → ${tagOf(image)}`;
@@ -156,7 +156,7 @@ function Update(props: {
       <a class="row" href={hrefOf({ kind: 'service', id: service.id })}>
         <Sign kind="next" />
         <h2>
-          <b>{shortName(service)}</b> {versions(service)}
+          <b>{shortName(service)}</b> {updateText(service)}
         </h2>
         <Age at={service.update?.startedAt ?? service.changedAt} />
         <Progress {...props} />
@@ -166,8 +166,8 @@ function Update(props: {
 }
 
 /** Returns a service's symbol for a problem. One shortage may cover several services, of which only some are down. */
-function signOfService(number: number, trouble: TroubleRow): Kind {
-  if (trouble.kind !== 'service-short') return signOfTrouble(trouble);
+function signOfService(number: number, problem: ProblemRow): Kind {
+  if (problem.kind !== 'service-short') return signOfProblem(problem);
   return running.value[number] ? 'waits' : 'failed';
 }
 
@@ -176,8 +176,8 @@ function Services({
 }: {
   readonly services: readonly (readonly [number, PageService])[];
 }) {
-  const wrong = new Map(
-    troubles.value.flatMap((each) =>
+  const problemByService = new Map(
+    problems.value.flatMap((each) =>
       (each.services ?? []).map((service) => [service, each] as const),
     ),
   );
@@ -187,12 +187,12 @@ function Services({
       <tbody>
         {services.map(([number, service], i) => {
           const isFirst = i === 0 || services[i - 1]?.[1].stack !== service.stack;
-          const trouble = wrong.get(number);
+          const problem = problemByService.get(number);
           return (
             <Service
               key={service.id}
               {...{ number, service, isFirst }}
-              {...(trouble && { sign: signOfService(number, trouble) })}
+              {...(problem && { sign: signOfService(number, problem) })}
             />
           );
         })}
@@ -241,8 +241,8 @@ function Service(props: {
           : isJob(service)
             ? jobWords(service, count)
             : isShort
-              ? `${figure(count)} of ${figure(service.wanted)}`
-              : figure(count)}
+              ? `${formatNumber(count)} of ${formatNumber(service.wanted)}`
+              : formatNumber(count)}
       </td>
       <td class="tag">{tagOf(service.image)}</td>
       <td class="when">
@@ -258,10 +258,10 @@ function Service(props: {
 
 /** Describes a job's progress. It is done when it has the desired number of completions. */
 export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: number): string {
-  if (count > 0) return `${figure(count)} running`;
+  if (count > 0) return `${formatNumber(count)} running`;
   if (isPast.value) return 'not running';
   if (lastRunAt === undefined && done === 0) return 'scheduled';
-  return done >= wanted ? 'done' : `${figure(done)} of ${figure(wanted)} done`;
+  return done >= wanted ? 'done' : `${formatNumber(done)} of ${formatNumber(wanted)} done`;
 }
 
 function NoServices({ state }: { readonly state: State }) {

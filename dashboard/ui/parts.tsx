@@ -2,11 +2,11 @@
 
 import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import type { TroubleRow } from '../model/protocol.ts';
+import type { ProblemRow } from '../model/protocol.ts';
 import { hrefOf, isPast, muted, shownAt, toggleMuted } from './model.ts';
 import { Sign } from './sign.tsx';
 import type { Sign as Kind } from '../model/verdict.ts';
-import { duration, figure, moment } from '../model/words.ts';
+import { duration, formatNumber, moment } from '../model/words.ts';
 
 /** Renders the time elapsed since `at`, or nothing if that is unknown. */
 export function Age({ at = 0 }: { readonly at?: number | undefined }) {
@@ -77,45 +77,45 @@ export const Columns = ({ names }: { readonly names: readonly string[] }) => (
 export const ShowMore = (props: { readonly hidden: number; readonly isOpen: Signal<boolean> }) =>
   props.hidden <= 0 || props.isOpen.value ? null : (
     <button type="button" class="link" onClick={() => (props.isOpen.value = true)}>
-      Show {figure(props.hidden)} more
+      Show {formatNumber(props.hidden)} more
     </button>
   );
 
 /** Returns a problem's symbol: pending for a notice or a service that lacks only some of its tasks, and failed for everything else. */
-export function signOfTrouble({ kind, severity }: TroubleRow): Kind {
+export function signOfProblem({ kind, severity }: ProblemRow): Kind {
   if (severity === 'critical') return 'failed';
   return kind === 'service-short' || severity === 'notice' ? 'waits' : 'failed';
 }
 
 /** Renders a problem in the view of its service, node, stack or volume, with the reason and what to do. */
-export function Wrong({ trouble }: { readonly trouble: TroubleRow }) {
+export function ProblemDetails({ problem }: { readonly problem: ProblemRow }) {
   // A stack's view has the name of the stack, but not the number of the release.
   const heading =
-    trouble.kind === 'release-failed' ? `${trouble.title} ${trouble.what}` : trouble.what;
-  const isMuted = muted.value.has(trouble.key);
+    problem.kind === 'release-failed' ? `${problem.title} ${problem.what}` : problem.what;
+  const isMuted = muted.value.has(problem.key);
   return (
     <div class={isMuted ? 'why known' : 'why'}>
-      <Sign kind={signOfTrouble(trouble)} />
+      <Sign kind={signOfProblem(problem)} />
       <h3>{heading.replace(/^./, (first) => first.toUpperCase())}</h3>
-      <Age at={trouble.since} />
+      <Age at={problem.since} />
       <p>
-        {trouble.why} <Mute trouble={trouble} />
+        {problem.why} <Mute problem={problem} />
       </p>
     </div>
   );
 }
 
 /** Renders a problem's mute button. A notice has none, because it does not turn the header red. */
-export function Mute({ trouble }: { readonly trouble: TroubleRow }) {
-  if (isPast.value || trouble.severity === 'notice') return null;
-  const isMuted = muted.value.has(trouble.key);
+export function Mute({ problem }: { readonly problem: ProblemRow }) {
+  if (isPast.value || problem.severity === 'notice') return null;
+  const isMuted = muted.value.has(problem.key);
   return (
     <button
       type="button"
       class="link"
       aria-pressed={isMuted}
       title="In this browser, until it changes or ends"
-      onClick={() => toggleMuted(trouble)}
+      onClick={() => toggleMuted(problem)}
     >
       {isMuted ? 'Unmute' : 'Mute'}
     </button>

@@ -1,9 +1,9 @@
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { moment, releaseNote } from '../model/words.ts';
 import { StackActions } from './act/buttons.tsx';
-import { useAnswer } from './answer.ts';
-import { findings, isPast, minute, shown } from './model.ts';
-import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
+import { useFetch } from './use-fetch.ts';
+import { findings, isPast, coarseTime, shown } from './model.ts';
+import { Back, Columns, Title, Unknown, ProblemDetails } from './parts.tsx';
 
 /** Renders a stack: the problems of its releases, the rollback button, and its history. */
 export const Stack = ({ name }: { readonly name: string }) => (
@@ -12,8 +12,8 @@ export const Stack = ({ name }: { readonly name: string }) => (
     <Title name={name}>stack</Title>
     {findings.value
       .filter(({ kind, stack }) => kind === 'release-failed' && stack === name)
-      .map((trouble) => (
-        <Wrong key={trouble.key} trouble={trouble} />
+      .map((problem) => (
+        <ProblemDetails key={problem.key} problem={problem} />
       ))}
     {!isPast.value && <StackActions stack={name} />}
     <Releases only={name} />
@@ -24,13 +24,13 @@ export const Stack = ({ name }: { readonly name: string }) => (
 export function Releases({ only }: { readonly only?: string }) {
   // A release that begins or fails changes the problems.
   const revision = findings.value.map(({ key, stack }) => (stack ? key : '')).join('');
-  const { answer = [], error } = useAnswer<ResponseOf<'release.list'>>(
+  const { data = [], error } = useFetch<ResponseOf<'release.list'>>(
     isPast.value ? undefined : 'releases',
     revision,
   );
   if (error !== undefined) return <Unknown what="Releases" error={error} />;
   const stacks = new Set(shown.value?.services.map((service) => service?.stack));
-  const histories = answer.filter(({ ID }) => only === undefined || ID === only);
+  const histories = data.filter(({ ID }) => only === undefined || ID === only);
   return histories.map(({ ID, Current, Drift, Releases: releases }) => (
     <details key={ID} class="releases" {...(only !== undefined && { open: true })}>
       <summary>
@@ -50,7 +50,7 @@ export function Releases({ only }: { readonly only?: string }) {
             <tr key={release.ID}>
               <td>
                 {release.Number}
-                <div class="quiet">{moment(Date.parse(release.CreatedAt), minute.value)}</div>
+                <div class="quiet">{moment(Date.parse(release.CreatedAt), coarseTime.value)}</div>
               </td>
               <td>
                 {release.Author}

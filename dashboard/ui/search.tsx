@@ -1,6 +1,6 @@
 import { useSignal } from '@preact/signals';
 import type { FileRow, PageTask } from '../model/protocol.ts';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import { type Found, find, taskIdIn } from './find.ts';
 import { useModal } from './modal.ts';
 import { go, now, present } from './model.ts';
@@ -17,9 +17,9 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
   const dialog = useModal();
   const words = useSignal('');
   const chosen = useSignal(0);
-  const { answer: files = [], error } = useAnswer<readonly FileRow[]>('files');
+  const { data: files = [], error } = useFetch<readonly FileRow[]>('files');
   const taskId = taskIdIn(words.value);
-  const { answer: task } = useAnswer<PageTask>(taskId && `tasks/${taskId}`);
+  const { data: task } = useFetch<PageTask>(taskId && `tasks/${taskId}`);
   const state = present.value;
   const found = state ? find(words.value, state, { files, task }, now.value) : [];
   const open = ({ view, at }: Found | undefined = { kind: 'time', label: '', more: '' }): void => {

@@ -3,8 +3,8 @@ import { linesOf } from '../../lib/lines.ts';
 import { parse, piecesOf } from './lines.ts';
 
 export interface Server {
-  get<Answer>(path: string, signal?: AbortSignal): Promise<Answer>;
-  post<Answer>(path: string, body: unknown, signal?: AbortSignal): Promise<Answer>;
+  get<Data>(path: string, signal?: AbortSignal): Promise<Data>;
+  post<Data>(path: string, body: unknown, signal?: AbortSignal): Promise<Data>;
   /**
    * Requests a stream of JSON lines.
    * @param onOpen called when the server has accepted the request
@@ -19,7 +19,7 @@ const PAST_MS = 120_000;
 
 /** Returns the client of the dashboard's server. The token is sent as a header and not as a cookie, so that other sites cannot use it. */
 export function serverAt(token: () => string, request: typeof fetch): Server {
-  const ask = async (path: string, init: RequestInit): Promise<Response> => {
+  const send = async (path: string, init: RequestInit): Promise<Response> => {
     const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };
     const late = new AbortController();
     const ms = path.startsWith('past?') ? PAST_MS : RESPONSE_MS;
@@ -32,14 +32,14 @@ export function serverAt(token: () => string, request: typeof fetch): Server {
     throw new HttpError(response.status, await messageOf(response));
   };
   return {
-    get: async <Answer>(path: string, signal?: AbortSignal) =>
-      parse<Answer>(await (await ask(path, { signal: signal ?? null })).text()),
-    post: async <Answer>(path: string, body: unknown, signal?: AbortSignal) => {
+    get: async <Data>(path: string, signal?: AbortSignal) =>
+      parse<Data>(await (await send(path, { signal: signal ?? null })).text()),
+    post: async <Data>(path: string, body: unknown, signal?: AbortSignal) => {
       const init = { method: 'POST', body: JSON.stringify(body), signal: signal ?? null };
-      return parse<Answer>(await (await ask(path, init)).text());
+      return parse<Data>(await (await send(path, init)).text());
     },
     async *lines<Line>(path: string, signal: AbortSignal, onOpen?: () => void) {
-      const { body } = await ask(path, { signal });
+      const { body } = await send(path, { signal });
       onOpen?.();
       if (body) for await (const line of linesOf(piecesOf(body))) yield parse<Line>(line);
     },

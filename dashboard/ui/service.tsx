@@ -6,18 +6,36 @@ import {
   type PageService,
 } from '../model/protocol.ts';
 import { ServiceActions } from './act/buttons.tsx';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import { LastLines } from './logs.tsx';
-import { access, hrefOf, isPast, shown, shownAt, troubles } from './model.ts';
-import { jobWords, Progress, versions } from './overview.tsx';
-import { Age, Back, Columns, Facts, Gone, Reasons, ShowMore, Title, Wrong } from './parts.tsx';
+import { access, hrefOf, isPast, shown, shownAt, problems } from './model.ts';
+import { jobWords, Progress, updateText } from './overview.tsx';
+import {
+  Age,
+  Back,
+  Columns,
+  Facts,
+  Gone,
+  Reasons,
+  ShowMore,
+  Title,
+  ProblemDetails,
+} from './parts.tsx';
 import { Sign } from './sign.tsx';
 import { lastFailed, type SlotRow, slotRows } from './slots.ts';
 import { numberOf, type State } from '../model/state.ts';
 import { cellsOf, isJob, isUpdating, shortName, templateTitle } from '../model/tally.ts';
 import { UsageOfService } from './usage.tsx';
 import { WhyPending } from './why.tsx';
-import { bytes, duration, figure, jobCountWords, labelText, many, moment } from '../model/words.ts';
+import {
+  bytes,
+  duration,
+  formatNumber,
+  jobCountWords,
+  labelText,
+  many,
+  moment,
+} from '../model/words.ts';
 
 /** Renders a service: problems, actions, last log lines, tasks and settings. */
 export function Service({ id }: { readonly id: string }) {
@@ -26,10 +44,10 @@ export function Service({ id }: { readonly id: string }) {
   const service = state?.services[number];
   const revision = state && service ? revisionOf(state, number, service) : '';
   const path = service && !isPast.value ? `services/${encodeURIComponent(service.id)}` : undefined;
-  const { answer: details, error } = useAnswer<ServiceDetails>(path, revision);
+  const { data: details, error } = useFetch<ServiceDetails>(path, revision);
   if (!state) return null;
   if (!service) return <Gone what="service" />;
-  const wrong = troubles.value.filter(({ services }) => services?.includes(number));
+  const ownProblems = problems.value.filter(({ services }) => services?.includes(number));
   // A template's cells are the tasks of its jobs, which its details do not describe.
   const taskDetails = service.jobs ? undefined : details;
   const rows = slotRows(state, number, taskDetails);
@@ -39,28 +57,28 @@ export function Service({ id }: { readonly id: string }) {
     <>
       <Back />
       <Title name={shortName(service)}>{subtitle(service, state, number)}</Title>
-      {wrong.map((trouble) => (
-        <Wrong key={trouble.key} trouble={trouble} />
+      {ownProblems.map((problem) => (
+        <ProblemDetails key={problem.key} problem={problem} />
       ))}
       {isUpdating(service) && (
         <div class="why">
           <Sign kind="next" />
-          <h3>{versions(service)}</h3>
+          <h3>{updateText(service)}</h3>
           <Age at={service.update?.startedAt} />
           <Progress number={number} state={state} />
         </div>
       )}
       {!isPast.value && !service.isRemoved && (
-        <ServiceActions service={service} details={details} troubles={wrong} />
+        <ServiceActions service={service} details={details} problems={ownProblems} />
       )}
       {error !== undefined && <p class="error">{error}</p>}
-      {taskDetails && taskDetails.reasons.length > 0 && wrong.length === 0 && (
+      {taskDetails && taskDetails.reasons.length > 0 && ownProblems.length === 0 && (
         <Reasons reasons={taskDetails.reasons} />
       )}
       {pending?.task !== undefined && <WhyPending task={pending.task} revision={revision} />}
       {!isPast.value && service.jobs && <Jobs jobs={service.jobs} />}
       {!isPast.value && !service.jobs && access.value.hasLogs && (
-        <LastLines service={service} task={wrong.length > 0 ? failed : undefined} />
+        <LastLines service={service} task={ownProblems.length > 0 ? failed : undefined} />
       )}
       <Slots rows={rows} state={state} hasDetails={taskDetails !== undefined} />
       <UsageOfService name={service.name} />
@@ -91,7 +109,7 @@ function subtitle(service: PageService, { cells }: State, number: number): strin
   const kind = isJob(service)
     ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
     : service.mode === 'global'
-      ? `global (one task per node), ${figure(service.wanted)} in total`
+      ? `global (one task per node), ${formatNumber(service.wanted)} in total`
       : many(service.wanted, 'task');
   const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
   const changed = service.changedAt ? `. Changed ${moment(service.changedAt, shownAt.value)}` : '';

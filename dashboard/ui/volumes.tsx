@@ -1,20 +1,20 @@
 import { listed } from '../../domain/common/words.ts';
 import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
-import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { bytes, moment } from '../model/words.ts';
-import { useAnswer } from './answer.ts';
-import { findings, isPast, minute } from './model.ts';
-import { Back, Columns, Title, Unknown, Wrong } from './parts.tsx';
+import { useFetch } from './use-fetch.ts';
+import { findings, isPast, coarseTime } from './model.ts';
+import { Back, Columns, Title, Unknown, ProblemDetails } from './parts.tsx';
 
 /** Renders a volume: its problems and its copies. */
 export const Volume = ({ name }: { readonly name: string }) => (
   <>
     <Back />
-    <Title name={volumeWord(name)}>volume</Title>
+    <Title name={volumeDisplayName(name)}>volume</Title>
     {findings.value
       .filter(({ volume }) => volume === name)
-      .map((trouble) => (
-        <Wrong key={trouble.key + trouble.what} trouble={trouble} />
+      .map((problem) => (
+        <ProblemDetails key={problem.key + problem.what} problem={problem} />
       ))}
     <Volumes only={name} />
   </>
@@ -22,11 +22,11 @@ export const Volume = ({ name }: { readonly name: string }) => (
 
 /** Renders the copies of all volumes, or of the volume `only`. */
 export function Volumes({ only }: { readonly only?: string }) {
-  const { answer = [], error } = useAnswer<readonly LocalVolume[]>(
+  const { data = [], error } = useFetch<readonly LocalVolume[]>(
     isPast.value ? undefined : 'volumes',
   );
   if (error !== undefined) return <Unknown what="Volumes" error={error} />;
-  const volumes = answer.filter(({ ID }) => only === undefined || ID === only);
+  const volumes = data.filter(({ ID }) => only === undefined || ID === only);
   if (volumes.length === 0) return null;
   return (
     <table class="volumes" aria-label="Volumes">
@@ -39,7 +39,7 @@ export function Volumes({ only }: { readonly only?: string }) {
               class={State === 'live' || State === 'missing' ? undefined : 'quiet'}
             >
               <td>
-                {volumeWord(ID)}
+                {volumeDisplayName(ID)}
                 <div class="quiet">
                   {State === 'live'
                     ? Users.length > 0 && `used by ${listed(Users, 5)}`
@@ -52,7 +52,7 @@ export function Volumes({ only }: { readonly only?: string }) {
               <td>{Size === undefined ? '' : bytes(Size)}</td>
               <td>
                 {(State === 'live' || State === 'missing') &&
-                  (LastBackupAt ? moment(Date.parse(LastBackupAt), minute.value) : 'never')}
+                  (LastBackupAt ? moment(Date.parse(LastBackupAt), coarseTime.value) : 'never')}
               </td>
             </tr>
           )),

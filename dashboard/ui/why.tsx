@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks';
 import type { Why } from '../model/protocol.ts';
-import { useAnswer } from './answer.ts';
+import { useFetch } from './use-fetch.ts';
 import type { Note } from './map/scene.ts';
 import { nodeName, notes, present } from './model.ts';
 import { numberOf } from '../model/state.ts';
@@ -9,7 +9,7 @@ import { many } from '../model/words.ts';
 /** Renders the nodes that refuse a pending task, grouped by reason. The map shows the reason beside each node. */
 export function WhyPending(props: { readonly task: string; readonly revision: string }) {
   const path = `tasks/${encodeURIComponent(props.task)}/why`;
-  const { answer: why, error } = useAnswer<Why>(path, props.revision);
+  const { data: why, error } = useFetch<Why>(path, props.revision);
   useEffect(() => {
     notes.value = why && notesOf(why);
     return () => {

@@ -27,9 +27,9 @@ export class TokenBucket {
 
   /** Takes tokens, or returns false if there are not enough. */
   take(amount: number, nowMs: number): boolean {
-    const isThere = this.has(amount, nowMs);
-    if (isThere) this.#level -= amount;
-    return isThere;
+    const hasEnough = this.has(amount, nowMs);
+    if (hasEnough) this.#level -= amount;
+    return hasEnough;
   }
 
   /** Takes tokens that were already used. Returns false if the bucket is empty afterwards. */

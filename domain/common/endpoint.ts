@@ -9,7 +9,7 @@ export interface Endpoint {
 export const joinHostPort = ({ host, port }: Endpoint): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
-const given = /^(?:tcp:\/\/)?(?:\[(?<ipv6>[^\]]*)\]|(?<host>[^:[\]]*))(?::(?<port>\d*))?$/;
+const endpointForm = /^(?:tcp:\/\/)?(?:\[(?<ipv6>[^\]]*)\]|(?<host>[^:[\]]*))(?::(?<port>\d*))?$/;
 const hostName = /^[a-z0-9_](?:[\w.-]*\w)?\.?$/i;
 const portMax = 65_535;
 
@@ -20,7 +20,7 @@ export const isPort = (port: string): boolean => Number(port) > 0 && Number(port
 export function endpointFrom(text: string, defaultPort: string): Endpoint | undefined {
   const isIpv6 = (host: string): boolean => host.includes(':') && parseAddress(host) !== undefined;
   if (isIpv6(text)) return { host: text, port: defaultPort };
-  const { ipv6 = '', host = '', port = '' } = given.exec(text)?.groups ?? {};
+  const { ipv6 = '', host = '', port = '' } = endpointForm.exec(text)?.groups ?? {};
   const endpoint = { host: ipv6 || host, port: port || defaultPort };
   return (isIpv6(ipv6) || hostName.test(host)) && isPort(endpoint.port) ? endpoint : undefined;
 }

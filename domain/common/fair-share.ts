@@ -17,9 +17,12 @@ export interface Shares {
  * most connections loses first. The oldest connections are closed first, because legitimate clients authenticate quickly.
  * @param open unauthenticated connections, oldest first
  */
-export function surplus(open: readonly Unauthenticated[], shares: Shares): readonly number[] {
+export function surplusConnections(
+  open: readonly Unauthenticated[],
+  shares: Shares,
+): readonly number[] {
   if (open.length <= shares.max) return [];
-  const held = [...Map.groupBy(open, ({ address }) => holderOf(address)).values()];
+  const held = [...Map.groupBy(open, ({ address }) => groupKeyOf(address)).values()];
   const share = shareOf(
     held.map(({ length }) => length),
     shares,
@@ -28,11 +31,11 @@ export function surplus(open: readonly Unauthenticated[], shares: Shares): reado
 }
 
 /** Chooses the connection to close when there is one too many: the oldest of the address with the most. */
-export function loser<S extends Pick<Unauthenticated, 'address'>>(
+export function connectionToClose<S extends Pick<Unauthenticated, 'address'>>(
   open: Iterable<S>,
 ): S | undefined {
   let most: readonly S[] = [];
-  for (const held of Map.groupBy(open, ({ address }) => holderOf(address)).values())
+  for (const held of Map.groupBy(open, ({ address }) => groupKeyOf(address)).values())
     if (held.length > most.length) most = held;
   return most[0];
 }
@@ -40,17 +43,17 @@ export function loser<S extends Pick<Unauthenticated, 'address'>>(
 /** Returns the largest share per address with which all addresses together have at most `max` connections. */
 function shareOf(counts: readonly number[], { max, perAddressMin }: Shares): number {
   const ascending = [...counts].sort((a, b) => a - b);
-  let room = max;
+  let remaining = max;
   for (const [i, count] of ascending.entries()) {
-    const share = Math.floor(room / (ascending.length - i));
+    const share = Math.floor(remaining / (ascending.length - i));
     if (count > share) return Math.max(share, perAddressMin);
-    room -= count;
+    remaining -= count;
   }
   return max;
 }
 
 /** Returns the key by which connections are grouped. IPv6 clients usually have a whole /64, so that counts as one address. */
-function holderOf(address: string): string {
+function groupKeyOf(address: string): string {
   const bytes = address.includes(':') ? parseAddress(address) : undefined;
   return bytes === undefined || isMapped(bytes) ? address : bytes.slice(0, 8).join('.');
 }

@@ -30,9 +30,9 @@ export function hasReason(error: unknown, ...reasons: readonly FaultReason[]): b
 }
 
 /** Reports whether the leader was lost while it had the request, which therefore may or may not have been applied. */
-export const isUndecided = (error: unknown): boolean =>
+export const isOutcomeUnknown = (error: unknown): boolean =>
   hasReason(error, 'lost-leadership', 'no-answer');
 
 /** Reports whether a manager has responded, but no leader has. These errors have Swarm's codes, which are not `Unavailable`. */
 export const isLeaderless = (error: unknown): boolean =>
-  hasReason(error, 'no-leader') || isUndecided(error);
+  hasReason(error, 'no-leader') || isOutcomeUnknown(error);

@@ -21,7 +21,7 @@ export class Heap<T> {
   }
 
   /** Restores the heap order after the top item's sort key has increased. */
-  grown(): void {
+  siftTop(): void {
     this.#sink(0);
   }
 

@@ -1,9 +1,9 @@
 /** The part of `limits` for the actors and consumers of clients. */
 export const leaseLimits = {
   /** Actors of one client with stored states, each of at most `commandTextLengthMax` characters. */
-  actorsKeptMax: 100,
+  actorsPersistedMax: 100,
   /** Pending requests of a manager to actors of clients; with more, the oldest fails. */
-  actorQuestionsMax: 16_384,
+  actorRequestsMax: 16_384,
   /** Event consumers of one client, each of which keeps a request open. */
   consumersMax: 24,
   /** All leases of one client, for consumers and actors together. */

@@ -28,7 +28,7 @@ export const limits = {
   /** Buffer for each direction of a connection that is passed through while the other side is slow. */
   streamBufferBytes: 256 * KiB,
   /** Responses of the engine that natswarm itself reads (/info, past events), bytes. */
-  engineAnswerBytesMax: 16 * MiB,
+  engineResponseBytesMax: 16 * MiB,
   /** How long the engine may take to respond to a ping before its last response is used, ms. */
   enginePingMs: 1_000,
   /** Largest log message, bytes: an update also writes the previous spec, so two of the largest fit. */
@@ -42,7 +42,7 @@ export const limits = {
   /** Ended tasks that are retained for one slot, regardless of the history's retention limit and `MaxAttempts`. */
   taskHistoryPerSlotMax: 1_000,
   /** How long a service retains one failed task beyond its task history, from the time of the failure. */
-  evidenceKeptMs: 7 * 24 * 3_600_000,
+  evidenceRetentionMs: 7 * 24 * 3_600_000,
   /** A slot gets a new task at most this often because the last one ended, even with a restart delay of 0. */
   restartIntervalMsMin: 1_000,
   /** How long a replacement waits for the task that it replaces to stop. */
@@ -61,19 +61,19 @@ export const limits = {
   /** The time within which the leader determines when the update window opens, after an update has begun. */
   windowKnownMs: 1_000,
   /** Candidate nodes that preemption compares for one group of pending tasks. */
-  roomOffersMax: 256,
+  preemptionCandidatesMax: 256,
   /** Failures of one service on one node that the scheduler remembers, and the number of such services. */
-  nodeFailuresKept: 100,
-  nodeFailingServicesKept: 1_000,
+  nodeFailuresRetained: 100,
+  nodeFailingServicesRetained: 1_000,
   /** Unreadable objects that the scheduler has not reported yet. */
-  schedulingFailuresKept: 100,
+  schedulingFailuresRetained: 100,
   logReadRecordsMax: 500,
   /** Records between two checkpoints of a manager's journal, or bytes of them (at least the size of the last checkpoint). */
   checkpointEveryRecords: 10_000,
   checkpointEveryBytes: 64 * MiB,
   /** Records that stay in the log after a checkpoint as history, and bytes of them. */
-  logTailRecordsKept: 1_000,
-  logTailBytesKept: 32 * MiB,
+  logTailRecordsRetained: 1_000,
+  logTailBytesRetained: 32 * MiB,
   /** Commands waiting for the log before further ones are refused. */
   commandsQueuedMax: 20_000,
   /** Free disk space below which reports of nodes wait, and below which commands that add to the state are refused, bytes. */
@@ -83,7 +83,7 @@ export const limits = {
   membershipChangesWaitingMax: 64,
   managersKnownMax: 1_000,
   /** Archived states of a manager. When there are more, an operator must remove some first. */
-  statesAsideMax: 8,
+  archivedStatesMax: 8,
   /** Nodes on the ingress network, because packets are marked with their numbers in 12 bits. */
   meshNodesMax: 4_095,
   /** How long a node probes its tunnels, ms. WireGuard repeats a lost handshake every 5 s, and bus clients wait for 15 s. */
@@ -102,7 +102,7 @@ export const limits = {
   nameLengthMax: 63,
   /** The description of a command's sender, which may have a fingerprint and a name, characters. */
   senderLengthMax: 160,
-  clientRightsMax: 64,
+  clientPermissionsMax: 64,
   ...leaseLimits,
   /** Requests of one client that a manager handles at the same time. */
   clientRequestsMax: 64,
@@ -120,8 +120,8 @@ export const limits = {
   /** Filters of a list, which are part of the request's head, characters. */
   clientFiltersLengthMax: 16 * KiB,
   /** Events that a manager keeps for clients, and returns in one response. */
-  clientEventsKept: 10_000,
-  clientEventsAnswered: 500,
+  clientEventsRetained: 10_000,
+  clientEventsPerResponse: 500,
   /** The text of an error in an event for clients, characters. */
   clientEventTextMax: 1_000,
   /** Requests with an idempotency key that the cluster keeps, and how long. */
@@ -136,7 +136,7 @@ export const limits = {
   jobKeyLengthMax: 256,
   /** Plugins: how long one may take to be found, ms; a response, bytes; and its error, characters. */
   pluginFindMs: 5_000,
-  pluginAnswerBytesMax: MiB,
+  pluginResponseBytesMax: MiB,
   pluginErrorLengthMax: 1_000,
   /**
    * Secrets from drivers: requests that one driver handles at the same time, and all that are pending; how long a driver may take; how
@@ -146,7 +146,7 @@ export const limits = {
   secretCallsPendingMax: 4_096,
   secretCallMs: 30_000,
   secretWaitMs: 8_000,
-  secretKeptMs: 10_000,
+  secretRetentionMs: 10_000,
   /** A secret records the digests of this many values that rotations have replaced. */
   rotatedValuesMax: 16,
   /** Volumes of one CSI plugin that are created, attached or removed at the same time, and how long a step may take, ms. */
@@ -171,9 +171,9 @@ export const limits = {
   filterAlternativesMax: 256,
   filterMatchedLengthMax: 128,
   /** Swarm-scoped events kept for `since`, as in Docker's daemon. */
-  eventsKept: 256,
+  eventsRetained: 256,
   /** Task events that are retained for `since`. Tasks have many more events than other objects. */
-  taskEventsKept: 4_096,
+  taskEventsRetained: 4_096,
   /** Buffered events for one slow client of /events; with more, it is disconnected. */
   eventsQueuedMax: 4_096,
   /** Engine operations (create, start) that one agent runs at the same time. */
@@ -187,14 +187,14 @@ export const limits = {
   /** Connections to the engine for short calls. Streams, stops and pulls have their own. */
   engineConnectionsMax: 32,
   /** Containers whose last event is remembered; for others the agent inspects the container again. */
-  engineEventsKept: 4_096,
+  engineEventsRetained: 4_096,
   /** Longest log frame or line in memory, bytes. */
   logFrameBytesMax: 2 * MiB,
   /** Longest line that `natswarm logs` keeps whole, bytes. */
   logLineBytesMax: 1 * MiB,
   /** Largest and smallest limit of one request for log lines, bytes. A longer line comes alone. */
-  logAnswerBytesMax: 256 * KiB,
-  logAnswerBytesMin: 8 * KiB,
+  logResponseBytesMax: 256 * KiB,
+  logResponseBytesMin: 8 * KiB,
   /** Log lines in transit to all clients of the API, bytes. */
   logReaderBytesMax: 16 * MiB,
   /** How long a request for log lines waits for the first one, ms. */
@@ -209,13 +209,13 @@ export const limits = {
   treeRowsMax: 1_000,
   treeRowsOfClusterMax: 20_000,
   /** Nodes that are queried for their actors at the same time. */
-  treesAskedMax: 32,
+  treeQueriesMax: 32,
   treeTextLengthMax: 256,
   /** Results of pulls that are remembered, and how long. */
   pullsRememberedMax: 1_000,
   pullRememberedMs: 30_000,
   /** How long to wait for a registry before a local image is used. */
-  pullAnswerMs: 5_000,
+  pullResponseMs: 5_000,
   /** Faster failures of a registry do not count as delays. */
   pullQuickMs: 1_000,
   registriesRememberedMax: 100,
@@ -266,12 +266,12 @@ export const limits = {
   imageFetchesMax: 8,
   imagePeersMax: 32,
   /** How long layers stay on the disk for other nodes after their last use, ms, and the space that stays free there, bytes. */
-  imageKeptMs: 600_000,
+  imageRetentionMs: 600_000,
   imageDiskFreeBytes: 1_024 * MiB,
   /** Images whose passwords a node remembers. */
   imageTicketsMax: 1_000,
   /** Nodes that the leader queries for one image at the same time, and sources that it reports to one node. */
-  imageNodesAskedMax: 64,
+  imageNodesQueriedMax: 64,
   imageSourcesMax: 16,
   /** Platforms of one image that nodes exchange. */
   imagePlatformsMax: 16,
@@ -282,7 +282,7 @@ export const limits = {
   /** Image transfers that managers have requested, and whose progress a node remembers. */
   imagePushesMax: 64,
   /** Images of which a node remembers that it has pulled or fetched them. */
-  imagesFetchedKept: 1_000,
+  imageRecordsMax: 1_000,
   /** Images that one node lists; those whose names it reports to managers; and how long managers cache these names, ms. */
   imagesListedMax: 1_000,
   imagesNamedMax: 200,
@@ -290,7 +290,7 @@ export const limits = {
   /** Approximate size of one message with assignments, bytes: it must arrive in time on a slow network. */
   assignPartBytesMax: 512 * KiB,
   /** Cached parts of one network's table, since many nodes usually need the same rows. */
-  tablePartsKept: 16,
+  tablePartsCached: 16,
   /** An unpacked part or change of a network's table, bytes. */
   tableBytesMax: 64 * MiB,
   /** Messages and bytes that one node may send to the leader, as rate and burst; a hello counts as several messages. */
@@ -302,7 +302,7 @@ export const limits = {
   /** Tasks in one resource usage report. */
   taskUsagesSentMax: 256,
   /** Tasks in a node's response to `natswarm top`; the usage of further ones is unknown. */
-  taskUsagesAnsweredMax: 5_000,
+  taskUsagesPerResponseMax: 5_000,
   /** Services with their own series in a node's metrics, and the length of their label values. */
   serviceSeriesMax: 500,
   serviceSeriesNameMax: 63,
@@ -397,8 +397,8 @@ export const limits = {
   /** Connections to one manager's bus: all nodes of the largest cluster, and clients. */
   busConnectionsMax: 16_384,
   /** Unauthenticated connections to one manager's bus, and how many of them each address may have in any case. */
-  busStrangersMax: 1_024,
-  busStrangersPerAddressMin: 16,
+  busUnauthenticatedMax: 1_024,
+  busUnauthenticatedPerAddressMin: 16,
   /** Connections of one worker to the bus of one manager; its agent has one. */
   busConnectionsPerNodeMax: 8,
   /** Subscriptions of one connection to the bus; a manager has about 20, an agent 6. */
@@ -413,21 +413,21 @@ export const limits = {
   rotationBatchNodesMax: 30,
   rotationRoundMs: 3_000,
   /** How long the root of a cancelled rotation stays trusted, ms; and the number of such roots. */
-  formerRootKeptMs: 3_600_000,
+  formerRootRetentionMs: 3_600_000,
   formerRootsMax: 8,
   /** Pinned keys of one manager's server, and how long unused ones stay, ms. */
   pinnedKeysMax: 16,
-  formerKeyKeptMs: 3_600_000,
+  formerKeyRetentionMs: 3_600_000,
   /** Recorded keys of one node; how long unused ones stay, ms; and the length of one, characters. */
   issuedKeysMax: 64,
-  issuedKeyKeptMs: 120_000,
+  issuedKeyRetentionMs: 120_000,
   issuedKeyTextMax: 2_048,
   /** A response of an external CA, bytes, and its timeout, ms. */
-  externalCaAnswerBytesMax: 256 * KiB,
+  externalCaResponseBytesMax: 256 * KiB,
   externalCaMs: 5_000,
   externalCasMax: 32,
   /** Pending DNS queries of one node's containers to other name servers, and TCP connections at one address. */
-  dnsQuestionsMax: 1_024,
+  dnsQueriesMax: 1_024,
   dnsConnectionsMax: 256,
   /**
    * The pause between repeated SSH logins, ms. `ufw limit` refuses the sixth connection in 30 s, and counts a refused one twice. So

@@ -22,7 +22,7 @@ export function nearest(
   const found = words
     .filter((one) => Math.abs(one.length - given.length) <= most)
     .map((one) => ({ one, apart: distance(given, one.toLowerCase()) }))
-    .filter(({ apart }) => apart <= most)
+    .filter(({ apart: edits }) => edits <= most)
     .sort((a, b) => a.apart - b.apart);
   return found[0]?.one;
 }
@@ -34,5 +34,5 @@ export function didYouMean(word: string, words: readonly string[]): string {
 }
 
 /** Returns a suffix for an error about an unknown word: the word that was probably meant, or all valid words if none is similar. */
-export const meant = (word: string, words: readonly string[]): string =>
+export const suggestionOrChoices = (word: string, words: readonly string[]): string =>
   didYouMean(word, words) || `; there are: ${words.join(', ')}`;

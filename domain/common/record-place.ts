@@ -13,7 +13,7 @@ export interface PlacedChange {
 }
 
 /** Reports whether the change comes after the position. */
-export const isBehind = ({ index, part }: PlacedChange, from: RecordPlace): boolean =>
+export const isAfter = ({ index, part }: PlacedChange, from: RecordPlace): boolean =>
   index > from.after || (index === from.after && from.part !== undefined && part > from.part);
 
 /** Reports whether a history that has all changes after `record` has everything after the position. */

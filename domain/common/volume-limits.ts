@@ -28,7 +28,7 @@ export const volumeLimits = {
   snapshotsTimeoutMs: 50_000,
   clientSnapshotsTimeoutMs: 11_000,
   /** How long the record of a volume without copies stays, ms. */
-  emptyHomeKeptMs: 3_600_000,
+  emptyHomeRetentionMs: 3_600_000,
   /** How long a deleted volume stays marked as such, so that its next task gets a warning, ms. */
-  deletedHomeKeptMs: 30 * 86_400_000,
+  deletedHomeRetentionMs: 30 * 86_400_000,
 } as const;

@@ -11,7 +11,7 @@ import type { View } from '../store/view.ts';
 import { isWanted } from '../common/task-state.ts';
 import { isOrphanedVolume, slotsMounting } from '../orchestration/volume-placement/claims.ts';
 import { volumeOfCopy } from '../orchestration/volume-placement/copies.ts';
-import { isDirectory, volumeWord } from '../orchestration/volume-placement/directories.ts';
+import { isDirectory, volumeDisplayName } from '../orchestration/volume-placement/directories.ts';
 import { pinnedPathsOfService } from '../orchestration/volume-placement/host-paths.ts';
 import { unnamedProblem } from '../orchestration/volume-placement/kept-paths.ts';
 import { mountsOf } from '../orchestration/volume-placement/mounts.ts';
@@ -104,7 +104,7 @@ export function unmovableData(
           (isDirectory(home.id) && slotsMounting(view, home.id).length === 0),
       )
       .map(() => ({
-        name: volumeWord(home.id),
+        name: volumeDisplayName(home.id),
         reason: 'a leftover copy, whose data no other node has',
       })),
   );

@@ -11,6 +11,6 @@ export interface Client extends Stored {
 }
 
 export interface ClientSpec extends Annotations {
-  /** Its permissions (`domain/interface/clients/rights.ts`). */
+  /** Its permissions (`domain/interface/clients/permissions.ts`). */
   readonly Allow: readonly string[];
 }

@@ -11,13 +11,13 @@ import { isRecord } from '../common/same-data.ts';
 import type { JsonSchema } from './json-schema.ts';
 
 /** The state of one decoding run. */
-interface Reading {
+interface DecodeState {
   /** Minor number of the client's API version; fields newer than it are dropped after their type check. */
   readonly minor: number;
   /** Upper estimate of the stored size so far, bytes. */
   bytes: number;
   /** The number of parts omitted for a wrong type; absent if a wrong type is an error. */
-  left?: number;
+  skipped?: number;
 }
 
 /** One Go type. `read` gets a JSON value other than null. */
@@ -26,18 +26,18 @@ export interface GoType<T> {
   readonly name: string;
   readonly zero: T;
   readonly schema: JsonSchema;
-  read(value: unknown, reading: Reading): T;
+  read(value: unknown, reading: DecodeState): T;
 }
 
 /** One field of a struct. If `IsAlwaysPresent` is true, the field is always in the result. */
-export interface StructField<T, Kept extends boolean = boolean> {
+export interface StructField<T, IsAlwaysPresent extends boolean = boolean> {
   readonly type: GoType<T>;
   /** `always`: zero value when absent. `given`: a pointer, present when not null. `full`: Go's omitempty. */
   readonly keep: 'always' | 'given' | 'full';
   readonly absent: T | undefined;
   readonly since: number;
   /** Carries the type parameter for the compiler. It is never set at run time. */
-  readonly kept?: Kept;
+  readonly isAlwaysPresent?: IsAlwaysPresent;
 }
 
 type Fields = Readonly<Record<string, StructField<unknown>>>;
@@ -64,7 +64,7 @@ class Mismatch extends Error {
 }
 
 /** Prepends a field name or list index to the path of a `Mismatch`, and returns the error for rethrowing. */
-function at(part: string, inList: boolean, error: unknown): unknown {
+function withPathPart(part: string, inList: boolean, error: unknown): unknown {
   if (error instanceof Mismatch) {
     if (error.path.length === 0) error.inList = inList;
     error.path.unshift(part);
@@ -73,9 +73,9 @@ function at(part: string, inList: boolean, error: unknown): unknown {
 }
 
 /** Reports whether a value of the wrong type may be skipped instead of failing the run, and counts it if so. */
-function leavesOut(reading: Reading, error: unknown): boolean {
-  if (reading.left === undefined || !(error instanceof Mismatch)) return false;
-  reading.left += 1;
+function skipsMismatch(reading: DecodeState, error: unknown): boolean {
+  if (reading.skipped === undefined || !(error instanceof Mismatch)) return false;
+  reading.skipped += 1;
   return true;
 }
 
@@ -83,7 +83,7 @@ const bytesPerValue = 8;
 const beyondAscii = /[^\0-\x7f]/;
 
 /** Adds a value to the estimated size, and throws once the object is too large to store. */
-function count(reading: Reading, bytes: number): void {
+function addSize(reading: DecodeState, bytes: number): void {
   reading.bytes += bytes + bytesPerValue;
   if (reading.bytes > limits.specBytesMax)
     // Swarm's error for an object that does not fit into a transaction.
@@ -109,7 +109,7 @@ function scalar<T>(name: string, zero: T, schema: JsonSchema, read: GoType<T>['r
 export const textType = (name = 'string'): GoType<string> =>
   scalar(name, '', { type: 'string' }, (value, reading) => {
     if (typeof value !== 'string') throw new Mismatch(kindOf(value), name);
-    count(reading, beyondAscii.test(value) ? value.length * 3 : value.length);
+    addSize(reading, beyondAscii.test(value) ? value.length * 3 : value.length);
     return value;
   });
 
@@ -119,7 +119,7 @@ export const boolType: GoType<boolean> = scalar(
   { type: 'boolean' },
   (value, reading) => {
     if (typeof value !== 'boolean') throw new Mismatch(kindOf(value), 'bool');
-    count(reading, 0);
+    addSize(reading, 0);
     return value;
   },
 );
@@ -137,7 +137,7 @@ function integer(name: string, least: number, most: number): GoType<number> {
     const n = Number(value);
     if (!Number.isInteger(n) || n < least || n > most)
       throw new Mismatch(`number ${numberText(n)}`, name);
-    count(reading, 0);
+    addSize(reading, 0);
     return Math.min(n, largest) + 0;
   });
 }
@@ -156,14 +156,14 @@ export const float32: GoType<number> = scalar(
     if (typeof value !== 'number') throw new Mismatch(kindOf(value), 'float32');
     if (!Number.isFinite(Math.fround(value)))
       throw new Mismatch(`number ${numberText(value)}`, 'float32');
-    count(reading, 0);
+    addSize(reading, 0);
     return value;
   },
 );
 
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 /** Matches characters outside of base64. */
-const strange = /[^A-Za-z0-9+/=\r\n]/;
+const nonBase64 = /[^A-Za-z0-9+/=\r\n]/;
 /** Go's []byte: base64 text, kept as text. */
 const base64Schema = { type: 'string', contentEncoding: 'base64' } as const;
 export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (value, reading) => {
@@ -172,9 +172,9 @@ export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (
   if (!base64.test(plain))
     throw new Mismatch(
       'string',
-      `[]uint8: illegal base64 data at input byte ${Math.max(0, value.search(strange))}`,
+      `[]uint8: illegal base64 data at input byte ${Math.max(0, value.search(nonBase64))}`,
     );
-  count(reading, plain.length);
+  addSize(reading, plain.length);
   return plain;
 });
 
@@ -186,13 +186,13 @@ export function listType<T>(item: GoType<T>, name = `[]${item.name}`): GoType<re
     const out: T[] = [];
     for (let i = 0; i < value.length; i++) {
       const element: unknown = value[i];
-      count(reading, 0);
+      addSize(reading, 0);
       try {
         if (element !== null && element !== undefined) out.push(item.read(element, reading));
         else if (!pointers) out.push(item.zero);
       } catch (error) {
-        if (leavesOut(reading, error)) continue;
-        throw at(String(i), true, error);
+        if (skipsMismatch(reading, error)) continue;
+        throw withPathPart(String(i), true, error);
       }
     }
     return out;
@@ -211,12 +211,12 @@ export const stringMap: GoType<Readonly<Record<string, string>>> = scalar(
     const entries: [string, string][] = [];
     for (const key of Object.keys(source).sort()) {
       const item = source[key] ?? '';
-      count(reading, key.length * 3);
+      addSize(reading, key.length * 3);
       try {
         entries.push([key, mapItem.read(item, reading)]);
       } catch (error) {
-        if (leavesOut(reading, error)) continue;
-        throw at(key, false, error);
+        if (skipsMismatch(reading, error)) continue;
+        throw withPathPart(key, false, error);
       }
     }
     // a plain assignment to `__proto__` would change the object instead of adding the key
@@ -269,7 +269,7 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
   const byName = new Map<string, number>();
   for (const [i, { key }] of slots.entries()) byName.set(key.toLowerCase(), i).set(key, i);
 
-  function read(value: unknown, reading: Reading): Decoded<F> {
+  function read(value: unknown, reading: DecodeState): Decoded<F> {
     const source = objectOf(value, name);
     const found: unknown[] = [];
     for (const key of Object.keys(source)) {
@@ -278,15 +278,15 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
       if (i === undefined || item === undefined) continue;
       const field = slots[i]?.field as StructField<unknown>;
       if (item === null) {
-        if (reading.left !== undefined && field.absent !== null) reading.left += 1;
+        if (reading.skipped !== undefined && field.absent !== null) reading.skipped += 1;
         continue;
       }
-      count(reading, key.length);
+      addSize(reading, key.length);
       try {
         const decoded = field.type.read(item, reading);
         if (field.since <= reading.minor) found[i] = decoded;
       } catch (error) {
-        if (!leavesOut(reading, error)) throw at(key, false, error);
+        if (!skipsMismatch(reading, error)) throw withPathPart(key, false, error);
       }
     }
     return assemble(found);
@@ -340,10 +340,14 @@ export function readerOf<T extends object>(type: GoType<T>): (value: unknown) =>
   return (value) => {
     if (typeof value !== 'object' || value === null) return type.zero;
     if (known.has(value)) return value as T;
-    const reading = { minor: Number.POSITIVE_INFINITY, bytes: Number.NEGATIVE_INFINITY, left: 0 };
+    const reading = {
+      minor: Number.POSITIVE_INFINITY,
+      bytes: Number.NEGATIVE_INFINITY,
+      skipped: 0,
+    };
     try {
       const read = type.read(value, reading);
-      if (reading.left > 0 || !isLike(value, read)) return read;
+      if (reading.skipped > 0 || !equalsDecoded(value, read)) return read;
       known.add(value);
       return value as T;
     } catch (error) {
@@ -354,10 +358,12 @@ export function readerOf<T extends object>(type: GoType<T>): (value: unknown) =>
 }
 
 /** Reports whether the value equals the decoded one, which means that nothing was null, missing or spelled differently. */
-function isLike(value: unknown, read: unknown): boolean {
+function equalsDecoded(value: unknown, read: unknown): boolean {
   if (typeof read !== 'object' || read === null) return value === read;
   if (typeof value !== 'object' || value === null) return false;
-  const has = value as Readonly<Record<string, unknown>>;
-  const parts = read as typeof has;
-  return Object.keys(parts).every((key) => Object.hasOwn(has, key) && isLike(has[key], parts[key]));
+  const original = value as Readonly<Record<string, unknown>>;
+  const parts = read as typeof original;
+  return Object.keys(parts).every(
+    (key) => Object.hasOwn(original, key) && equalsDecoded(original[key], parts[key]),
+  );
 }

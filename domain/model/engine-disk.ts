@@ -1,7 +1,7 @@
 import type { EngineDisk, EngineDisks } from './disks.ts';
 
 /** What uses a node's disk space. Each entry has a name for messages, and the command that frees the space. */
-export const consumers = {
+export const diskConsumers = {
   images: ['images', 'natswarm image prune'],
   buildCache: ['the build cache', 'docker builder prune on that node'],
   logs: ['container logs', 'docker service update --force SERVICE'],

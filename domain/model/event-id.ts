@@ -4,13 +4,13 @@ import type { RecordPlace } from '../common/record-place.ts';
  * An event ID is `GENERATION.INDEX.PART`: the generation of the state log, the index of a record in it, and the event's position in
  * that record. An event that reports lost events has the part `gap`, which stands for the end of the record.
  */
-const form = /^\d{1,15}\.(\d{1,15})\.(?:(\d{1,9})|gap)$/;
+const eventIdPattern = /^\d{1,15}\.(\d{1,15})\.(?:(\d{1,9})|gap)$/;
 
-export const isEventId = (id: string): boolean => form.test(id);
+export const isEventId = (id: string): boolean => eventIdPattern.test(id);
 
 /** Returns the position from which to continue after the event, or undefined if `id` is not an event ID. */
 export function placeAfter(id: string): RecordPlace | undefined {
-  const [, index, part] = form.exec(id) ?? [];
+  const [, index, part] = eventIdPattern.exec(id) ?? [];
   if (index === undefined) return undefined;
   return { after: Number(index), ...(part !== undefined && { part: Number(part) }) };
 }

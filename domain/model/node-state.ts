@@ -59,7 +59,7 @@ export const isInStopGrace = (node: Node): boolean =>
   node.stoppedAt !== undefined && node.engineAwaySince === undefined && !isGivenUp(node);
 
 /** Reports whether the host or the containers of a stopped daemon do not respond to probes. */
-export const isUnanswering = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
+export const isUnresponsive = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
   unansweredAt >= stoppedAt;
 
 /** Reports whether the node is down because its daemon sends no heartbeats, rather than because of its engine. */
@@ -75,7 +75,7 @@ export const isUnreachable = (node: Node | undefined): boolean =>
 /** Reports whether clients may be sent to the node's tasks. */
 export const takesClients = (node: Node | undefined): boolean =>
   node !== undefined &&
-  (node.status.state !== 'down' || (isInStopGrace(node) && !isUnanswering(node)));
+  (node.status.state !== 'down' || (isInStopGrace(node) && !isUnresponsive(node)));
 
 export const isDown = (node: Node | undefined): boolean =>
   node === undefined || node.status.state === 'down';

@@ -13,7 +13,7 @@ export const hostPorts = (endpoint: EndpointSpec | undefined): readonly PortConf
   (endpoint?.Ports ?? []).filter((port) => port.PublishMode === 'host');
 
 /** Reports whether the spec leaves the published port unset, so that the swarm allocates one. */
-export const isOpen = (port: PortConfig): boolean => (port.PublishedPort ?? 0) === 0;
+export const needsPublishedPort = (port: PortConfig): boolean => (port.PublishedPort ?? 0) === 0;
 
 export const portKey = ({ Protocol, PublishedPort }: PortConfig): string =>
   `${Protocol}/${PublishedPort}`;

@@ -30,7 +30,7 @@ const texts = {
   'schedule-finished': 'schedule finished',
   'scaled-by-load': ({ scaling }: { readonly scaling: Scaling }) => scalingText(scaling),
   sleeping: ({ since }: Since) =>
-    `scaled to zero since ${date(since)}, wakes on the next connection`,
+    `scaled to zero since ${isoTime(since)}, wakes on the next connection`,
   'load-unknown': ({ error }: WithError) => `cannot autoscale, the metric is unavailable: ${error}`,
   'single-database': ({ path }: { readonly path: string }) =>
     `cannot autoscale: ${secondReplicaText(path)}`,
@@ -51,7 +51,7 @@ const texts = {
     `waiting while ${missing}${isRoutine ? '' : `; ${quorumOverride}`}`,
   'backup-member': ({ missing }: OfMembers) => `waiting while ${missing}; ${quorumOverride}`,
   'update-window-closed': ({ opensAt }: { readonly opensAt: number }) =>
-    `waiting for the update window, which opens at ${date(opensAt)}`,
+    `waiting for the update window, which opens at ${isoTime(opensAt)}`,
   'update-window-unknown': 'waiting for the next update window',
   'update-window-missing': 'there is no further update window',
   // nodes
@@ -59,12 +59,12 @@ const texts = {
   'node-paused': 'no new tasks: the node is paused',
   'node-not-ready': ({ state }: { readonly state: string }) => `no new tasks: the node is ${state}`,
   'engine-away': ({ since }: Since) =>
-    `no new tasks: Docker Engine has been unresponsive since ${date(since)}`,
+    `no new tasks: Docker Engine has been unresponsive since ${isoTime(since)}`,
   'tasks-held': ({ until }: Until) =>
-    `rescheduling is delayed until ${date(until)}, in case the node reconnects`,
+    `rescheduling is delayed until ${isoTime(until)}, in case the node reconnects`,
   'node-resting': ({ until }: Until) =>
-    `new tasks prefer other nodes until ${date(until)}: the node is flapping`,
-  'node-blocked': ({ until }: Until) => `blocked until ${date(until)}: rate limit exceeded`,
+    `new tasks prefer other nodes until ${isoTime(until)}: the node is flapping`,
+  'node-blocked': ({ until }: Until) => `blocked until ${isoTime(until)}: rate limit exceeded`,
   'name-taken': ({ name, value, holder }: TakenName) =>
     `the ${name === 'addr' ? 'address' : name} "${value}" is already used by node ${holder ?? '(unknown)'}, so constraints on it do not match this node: change it, or remove the other node if it no longer exists`,
   // malformed records
@@ -153,12 +153,15 @@ export type Reason = { [K in ReasonKind]: ReasonOf<K> }[ReasonKind] & {
 
 /** Returns the reason's text, as the API, the commands and the log show it. */
 export const reasonText = (reason: Reason): string =>
-  reason.count === undefined ? uncounted(reason) : `${uncounted(reason)} (${reason.count})`;
+  reason.count === undefined
+    ? textWithoutCount(reason)
+    : `${textWithoutCount(reason)} (${reason.count})`;
 
 /** Reports whether two reasons have the same text, apart from their counts. */
-export const isSameReason = (a: Reason, b: Reason): boolean => uncounted(a) === uncounted(b);
+export const isSameReason = (a: Reason, b: Reason): boolean =>
+  textWithoutCount(a) === textWithoutCount(b);
 
-function uncounted(reason: Reason): string {
+function textWithoutCount(reason: Reason): string {
   const text = texts[reason.kind] as string | ((fields: Reason) => string);
   return typeof text === 'string' ? text : text(reason);
 }
@@ -168,7 +171,7 @@ export class ReasonCounts {
   readonly #counts = new Map<string, { readonly reason: Reason; count: number }>();
 
   add(reason: Reason, count = 1): void {
-    const text = uncounted(reason);
+    const text = textWithoutCount(reason);
     const known = this.#counts.get(text);
     if (known === undefined) this.#counts.set(text, { reason, count });
     else known.count += count;
@@ -180,7 +183,7 @@ export class ReasonCounts {
 }
 
 function scalingText({ at, from, to, measure, used, share }: Scaling): string {
-  const change = `scaled from ${from} to ${to} at ${date(at)}`;
+  const change = `scaled from ${from} to ${to} at ${isoTime(at)}`;
   if (measure === undefined || used === undefined || share === undefined) return change;
   if (measure === 'load') return `${change}: its load was ${percent(used)} of the target`;
   if (measure === 'connections')
@@ -191,7 +194,7 @@ function scalingText({ at, from, to, measure, used, share }: Scaling): string {
 const percent = (share: number): string => `${Math.round(share * 100)}%`;
 
 /** Formats a time as ISO 8601. Stored times are not validated, so an invalid one must not throw. */
-function date(ms: number): string {
+function isoTime(ms: number): string {
   const time = new Date(ms);
   return Number.isNaN(time.getTime()) ? 'an unknown time' : time.toISOString();
 }

@@ -10,12 +10,12 @@ export const isAssigned = (task: Task | undefined): task is Task =>
   taskStateRank[task.status.state] >= taskStateRank.assigned;
 
 /** Reports whether a task is assigned and has not ended. Its container then exists or soon will, and it holds its addresses. */
-export const isHere = (task: Task | undefined): task is Task =>
+export const isLiveOnNode = (task: Task | undefined): task is Task =>
   isAssigned(task) && !isTerminal(task.status.state);
 
 /** Reports whether a task should stop, and its node has not reported the end yet. */
 export const isStopping = (task: Task | undefined): boolean =>
-  isHere(task) && !isWanted(task.desired);
+  isLiveOnNode(task) && !isWanted(task.desired);
 
 /** Reports whether the task's node has put it into service, and has not reported it unhealthy since. */
 export const passesChecks = (task: Task): boolean => task.isServing === true && !isUnhealthy(task);
@@ -24,7 +24,7 @@ export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);
 
 /** Reports whether a task should run, and has no container yet. */
-export const isOnItsWay = ({ desired, status }: Task): boolean =>
+export const awaitsContainer = ({ desired, status }: Task): boolean =>
   isWanted(desired) && taskStateRank[status.state] < taskStateRank.ready;
 
 /** Reports whether a task ended by itself, rather than at a manager's request or in its node's outage. */

@@ -28,8 +28,8 @@ const namesOf = (option: string): readonly string[] =>
 function find(args: readonly string[], name: string): { at: number; count: number; value: string } {
   const at = args.findLastIndex((arg) => arg.split('=')[0]?.toLowerCase() === name);
   const [arg = '', next = '-'] = at < 0 ? [] : args.slice(at);
-  const isApart = !arg.includes('=') && !next.startsWith('-');
-  return { at, count: isApart ? 2 : 1, value: isApart ? next : arg.slice(name.length + 1) };
+  const isSeparate = !arg.includes('=') && !next.startsWith('-');
+  return { at, count: isSeparate ? 2 : 1, value: isSeparate ? next : arg.slice(name.length + 1) };
 }
 
 /** Replaces an argument in its place. The value '' removes it. */

@@ -6,7 +6,7 @@ import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
 import type { Service, Task } from '../model/objects.ts';
 import type { SiteRoute } from '../model/proxy.ts';
-import { isHere, passesChecks } from '../model/task-phase.ts';
+import { isLiveOnNode, passesChecks } from '../model/task-phase.ts';
 import { healthIn } from '../orchestration/replicas/exits.ts';
 import { compact } from '../common/compact.ts';
 import { drainLimitOf } from '../spec/labels/drain.ts';
@@ -46,7 +46,7 @@ function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean 
 
 /** Reports whether the task was healthy and listening according to its node's last report, even if that node is down now. */
 const wasReady = (route: ServiceRoute, task: Task): boolean =>
-  isHere(task) && passesChecks(task) && isListening(route, task);
+  isLiveOnNode(task) && passesChecks(task) && isListening(route, task);
 
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];

@@ -97,7 +97,10 @@ export function planCertificates(
   const unused = [...view.list('domain')].filter(({ id }) => !routes.has(id) && !running.has(id));
   return {
     orders,
-    changes: [...orders.map((order) => attempted(view, order, now)), ...forgotten(unused, now)],
+    changes: [
+      ...orders.map((order) => attempted(view, order, now)),
+      ...expiredDomainDeletions(unused, now),
+    ],
     wakeAt: queue.find(({ at }) => at > now)?.at ?? now + hour,
   };
 }
@@ -120,7 +123,7 @@ function attempted(view: View, order: Order, now: number): Change {
  * Returns the deletions of unused domains that have expired or exceed the limit.
  * A certificate and its back-off outlive the route, so that removing and redeploying a stack orders nothing.
  */
-const forgotten = (unused: readonly Domain[], now: number): readonly Change[] =>
+const expiredDomainDeletions = (unused: readonly Domain[], now: number): readonly Change[] =>
   unused
     .map(({ id, certificate, attempts }) => ({
       id,

@@ -1,6 +1,6 @@
 /** A routed task finishes the proxies' requests before it gets its stop signal. These are the leader's decisions about that. */
 import type { Service, Task } from '../model/objects.ts';
-import { isHere } from '../model/task-phase.ts';
+import { isLiveOnNode } from '../model/task-phase.ts';
 import { drainLimitOf } from '../spec/labels/drain.ts';
 import { httpRoutesOf } from '../spec/labels/http.ts';
 import { taskOn } from '../store/lookups.ts';
@@ -32,7 +32,7 @@ export function drainTermsOf(view: View, nodeId: string, taskId: string): DrainT
   const service = view.service(task.serviceId);
   const hosts = service ? routesOfService(service).flatMap((route) => route.hosts) : [];
   const proxies = proxyTasks(view)
-    .filter(isHere)
+    .filter(isLiveOnNode)
     .flatMap(({ addresses = [] }) => addresses.map(({ address }) => address));
   const isDropped = task.isServing !== true || areLoaded(view, hosts);
   return { isDropped, proxies, limitMs: limitOf(service, task) };

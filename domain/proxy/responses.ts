@@ -23,7 +23,7 @@ const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =
 const hasResponded = ({ service, name }: ServiceRoute): boolean =>
   service.respondingRoutes?.includes(name) === true;
 
-export const servedBy = (service: Service): readonly ServiceRoute[] =>
+export const nonRedirectRoutesOf = (service: Service): readonly ServiceRoute[] =>
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
 /** Returns the path that is probed, as the application sees it. */
@@ -32,7 +32,7 @@ const pathOf = ({ probe, path, options }: HttpRoute): string =>
 
 /** Returns one probe request for each port of the task that a route uses. */
 export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {
-  const probes = servedBy(service)
+  const probes = nonRedirectRoutesOf(service)
     .filter((route) => isProbed(route, task) && isListening(route, task))
     .map((route): ResponseProbe => {
       const scheme = schemeOf(route, task) ?? 'http';
@@ -86,19 +86,19 @@ export const hasSuccessor = (view: View, { serviceId, specVersion }: Task): bool
   );
 
 /** A silent task is probed again when it gets a successor. The result is due this long after the update's first task is created, ms. */
-const askAgainMs = 10_000;
+const reprobeMs = 10_000;
 
 /** Reports whether this task is silent and could replace one that works. A predecessor may have begun to respond since its last probe. */
 export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
   if (!startsSilently(route, task)) return false;
   const tasks = [...view.tasksOfService(task.serviceId)];
-  const isBeingAsked = !tasks.some(
-    (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= askAgainMs,
+  const isBeingProbed = !tasks.some(
+    (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= reprobeMs,
   );
   const mayBeBetter = (old: Task): boolean => {
     const response = responseOf(route, old);
     if (response === undefined) return hasResponded(route);
-    if (isBeingAsked && !response.isClosed) return true;
+    if (isBeingProbed && !response.isClosed) return true;
     if (silenceOf(route, old) !== 'unchecked') return response.state !== 'overdue';
     return silenceOf(route, task) !== 'unchecked';
   };
@@ -118,6 +118,6 @@ export function silenceText(route: ServiceRoute, task: Task): string | undefined
 
 /** Returns the names of the routes on which this or an earlier task of the service has responded. */
 export const respondingRoutesOf = (service: Service, task: Task): readonly string[] =>
-  servedBy(service)
+  nonRedirectRoutesOf(service)
     .filter((route) => hasResponded(route) || responds(route, task))
     .map(({ name }) => name);

@@ -3,7 +3,7 @@ import { absenceOf } from '../model/node-state.ts';
 import type { Node, Service } from '../model/objects.ts';
 import type { Release, StackContent, UnchangedServices } from '../model/release.ts';
 import { exitsIn, healthIn, presentSlots, replicasIn } from '../orchestration/replicas/exits.ts';
-import { isWell } from '../orchestration/replicas/health.ts';
+import { isHealthyReplica } from '../orchestration/replicas/health.ts';
 import { replicasOf } from '../orchestration/planners/sleep.ts';
 import type { Slot } from '../orchestration/replicas/slot.ts';
 import { sameData } from '../common/same-data.ts';
@@ -25,7 +25,7 @@ const restartMs = 60_000;
  */
 function isExpected(view: View, slot: Slot, now: number): boolean {
   const health = healthIn(view, slot, now);
-  if (health.state !== 'down') return isWell(health) || health.state === 'recovering';
+  if (health.state !== 'down') return isHealthyReplica(health) || health.state === 'recovering';
   const hasRun = (exitsIn(slot).at(-1)?.ranMs ?? 0) > 0;
   return hasRun && health.forMs < restartMs;
 }
@@ -82,7 +82,7 @@ export function isExcused(view: View, { work }: Release, name: string, now: numb
 /** Counts the replicas of the named service that are well. */
 export function wellCountOf(view: View, name: string, now: number): number {
   const service = view.serviceByName(name);
-  return service ? replicasIn(view, service, now).filter(isWell).length : 0;
+  return service ? replicasIn(view, service, now).filter(isHealthyReplica).length : 0;
 }
 
 /** Reports whether a finished release has excused this service, and it has no fewer replicas now. No later release can have broken it. */

@@ -2,10 +2,10 @@ import type { Plan } from '../orchestration/planners/plan.ts';
 import { type Change, patchOf } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 import { servicesOf } from './content.ts';
-import { historyOf, kept, releasesOf } from './history.ts';
+import { historyOf, historyRetention, releasesOf } from './history.ts';
 import { planReview } from './review.ts';
 
-const forgotten = (view: View, stack: string): readonly Change[] =>
+const releaseDeletions = (view: View, stack: string): readonly Change[] =>
   releasesOf(view, stack).map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 
 /**
@@ -21,14 +21,14 @@ export function planExpiry(view: View, stack: string, now: number): Plan {
       ? { changes: [patchOf('release', id, { removedAt: undefined })], wakeAt: now }
       : planReview(view, stack, now);
   if (removedAt !== undefined) {
-    const wakeAt = removedAt + kept.removedStackMs;
-    return now < wakeAt ? { changes: [], wakeAt } : { changes: forgotten(view, stack) };
+    const wakeAt = removedAt + historyRetention.removedStackMs;
+    return now < wakeAt ? { changes: [], wakeAt } : { changes: releaseDeletions(view, stack) };
   }
   // The stack was just removed. The oldest histories are dropped, so that many short-lived stacks do not fill the state.
   const oldest = [...view.list('release')]
     .filter((one) => one.removedAt !== undefined)
     .sort((a, b) => Number(b.removedAt) - Number(a.removedAt))
-    .slice(kept.removedStacks - 1);
-  const dropped = oldest.flatMap((one) => forgotten(view, one.stack));
+    .slice(historyRetention.removedStacks - 1);
+  const dropped = oldest.flatMap((one) => releaseDeletions(view, one.stack));
   return { changes: [...dropped, patchOf('release', id, { removedAt: now })], wakeAt: now };
 }

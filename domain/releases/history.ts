@@ -8,15 +8,19 @@ import type { View } from '../store/view.ts';
  */
 
 /** How many releases of one stack are retained, for how many removed stacks the history is retained, and for how long, ms. */
-export const kept = { releases: 10, removedStacks: 50, removedStackMs: 7 * 86_400_000 } as const;
+export const historyRetention = {
+  releases: 10,
+  removedStacks: 50,
+  removedStackMs: 7 * 86_400_000,
+} as const;
 /** How long a release for which no client waits blocks the stack's other deploys, ms. */
 const detachedMs = 60_000;
 /** A client that waits for its release is recorded every `noted`, and counts as gone after `gone` without that, ms. */
 export const attendanceMs = { noted: 10_000, gone: 30_000 } as const;
 /** The number of repeats that are retained, so that their clients can still read the outcome. */
-const repeatsKept = 3;
+const repeatsRetained = 3;
 /** The number of unapplied releases that are retained. They have their own limit, so that mistyped tags push no version out. */
-const unappliedKept = 3;
+const unappliedRetained = 3;
 
 /** Returns all of the stack's releases, including repeats, in the order of their submission. */
 export const releasesOf = (view: View, stack: string): readonly Release[] => [
@@ -24,12 +28,12 @@ export const releasesOf = (view: View, stack: string): readonly Release[] => [
 ];
 
 /** Returns the releases that have a number of their own, the oldest first. */
-export const listedOf = (view: View, stack: string): readonly Release[] =>
+export const numberedReleasesOf = (view: View, stack: string): readonly Release[] =>
   releasesOf(view, stack).filter(({ isRepeat }) => !isRepeat);
 
 /** Returns the numbered releases that have changed the stack, the oldest first. */
 export const historyOf = (view: View, stack: string): readonly Release[] =>
-  listedOf(view, stack).filter(({ isUnapplied }) => !isUnapplied);
+  numberedReleasesOf(view, stack).filter(({ isUnapplied }) => !isUnapplied);
 
 /** Returns the release that waits for its images. An earlier unfinished release continues until this one is applied. */
 export const fetchingOf = (view: View, stack: string): Release | undefined =>
@@ -67,7 +71,7 @@ export const unfinishedOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ work }) => work);
 
 /** Returns the release for which a new deploy has to wait, if there is one. */
-export function holderOf(view: View, stack: string, now: number): Release | undefined {
+export function blockingReleaseOf(view: View, stack: string, now: number): Release | undefined {
   const release = fetchingOf(view, stack) ?? unfinishedOf(view, stack);
   // every release gets a first minute, so that two deploys in a row do not overlap
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
@@ -82,7 +86,7 @@ export const queueOf = (view: View, stack: string, now: number): NonNullable<Rel
 export const authorOf = ({ author, sender }: Release): string => author ?? sender ?? '';
 
 /** Deletes the oldest releases beyond the limit, but never one that a rollback may need. */
-export function trimmed(view: View, stack: string): readonly Change[] {
+export function trimHistory(view: View, stack: string): readonly Change[] {
   const history = historyOf(view, stack);
   const needed = [
     history.findLast(isGood)?.number,
@@ -90,13 +94,15 @@ export function trimmed(view: View, stack: string): readonly Change[] {
     history.at(-1)?.returnsTo,
     fetchingOf(view, stack)?.restores,
   ];
-  const excess = Math.max(0, history.length - kept.releases);
+  const excess = Math.max(0, history.length - historyRetention.releases);
   const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
   const unapplied = releasesOf(view, stack).filter(({ isUnapplied }) => isUnapplied);
   const oldest = history[excess]?.number ?? 0;
   return [
-    ...unapplied.filter(({ number }, i) => number < oldest || i < unapplied.length - unappliedKept),
+    ...unapplied.filter(
+      ({ number }, i) => number < oldest || i < unapplied.length - unappliedRetained,
+    ),
     ...history.filter(({ number }) => !needed.includes(number)).slice(0, excess),
-    ...repeats.slice(0, -repeatsKept),
+    ...repeats.slice(0, -repeatsRetained),
   ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 }

@@ -12,7 +12,7 @@ import { sameData } from '../common/same-data.ts';
 import { registryHostOf } from '../spec/image.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { startsAfter } from '../spec/labels/read.ts';
-import { serviceMeant } from '../store/lookups.ts';
+import { resolveServiceName } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { comparable } from './content.ts';
 
@@ -56,9 +56,9 @@ function serves(view: View, spec: ServiceSpec, address: Address, isAwaited: bool
   if (routeTo(view, spec, address)) return true;
   const isLikely = isAwaited || runsRegistryImage(spec);
   // Any other name may or may not lead to a node. Without a port, it is usually that of a public registry.
-  const mayBeMeant = (isLikely && address.port !== undefined) || isNodeHost(view, address.host);
+  const mayBeTarget = (isLikely && address.port !== undefined) || isNodeHost(view, address.host);
   const isOnHost = spec.TaskTemplate.Networks?.some(({ Target }) => Target === 'host') === true;
-  return mayBeMeant && (publishes(spec, address) || (isOnHost && isLikely));
+  return mayBeTarget && (publishes(spec, address) || (isOnHost && isLikely));
 }
 
 /**
@@ -83,7 +83,7 @@ export function ownRegistriesOf(
       (task) => registryHostOf(task.spec.ContainerSpec.Image) === registry,
     );
     const awaitedIds = (usesItAlready ? [] : startsAfter(spec.Labels)).map(
-      (name) => serviceMeant(planned, spec.Labels, name)?.id,
+      (name) => resolveServiceName(planned, spec.Labels, name)?.id,
     );
     const isRegistry = (one: StackContent['services'][number]): boolean =>
       registryIn(one.spec) !== registry &&

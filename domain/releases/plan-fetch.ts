@@ -12,13 +12,13 @@ import { hostOfNode } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { counted, listed } from '../common/words.ts';
 import { fitsNoPlatform } from './likely-nodes.ts';
-import { ended, failureOf } from './plan-release.ts';
+import { endRelease, failureOf } from './plan-release.ts';
 import type { Standing } from './standing.ts';
 
 export interface ServiceFetch extends ServiceNodes {
   readonly spec: ServiceSpec;
   /** The nodes that are requested to fetch the image: those of `nodeIds` that are not down. */
-  readonly askedIds: readonly string[];
+  readonly requestedIds: readonly string[];
 }
 
 /** Returns the node's last report; undefined if it has not responded. */
@@ -44,7 +44,7 @@ export function fetchesOf(
   return likelyNodes.flatMap((one) => {
     const { spec } =
       (work?.before ?? content).services.find(({ id }) => id === one.serviceId) ?? {};
-    return spec ? { ...one, spec, askedIds: one.nodeIds.filter(canFetch) } : [];
+    return spec ? { ...one, spec, requestedIds: one.nodeIds.filter(canFetch) } : [];
   });
 }
 
@@ -63,7 +63,7 @@ export function planFetch(
   if (fetch === undefined) return { changes: [] };
   // Somebody has removed the stack, and the release must not bring it back.
   if (!fetch.isFirst && !content.services.some((one) => view.service(one.id)))
-    return { changes: [ended(release, 'cancelled', now)] };
+    return { changes: [endRelease(release, 'cancelled', now)] };
 
   const fetches = fetchesOf(view, release);
   const isLate = now >= fetch.until || quietMs >= fetchTimeMs.stalled;
@@ -86,8 +86,10 @@ export function planFetch(
   return { changes: isSame ? [] : [patchOf('release', id, result)], isComplete: true };
 }
 
-const lackingIds = ({ serviceId, askedIds }: ServiceFetch, reportOf: ReportOf): readonly string[] =>
-  askedIds.filter((id) => reportOf(serviceId, id)?.state !== 'here');
+const lackingIds = (
+  { serviceId, requestedIds }: ServiceFetch,
+  reportOf: ReportOf,
+): readonly string[] => requestedIds.filter((id) => reportOf(serviceId, id)?.state !== 'here');
 
 /** Returns the nodes that the update prefers. A service that was scaled up during the fetch keeps its additional nodes. */
 function usableNodes(view: View, fetch: ServiceFetch, reportOf: ReportOf): ServiceNodes {
@@ -116,9 +118,9 @@ function spreadWarning(view: View, fetch: ServiceFetch, reportOf: ReportOf): str
  * A service's image that fails everywhere is not retried, so that a wrong tag fails at once. A job template's is: few nodes fetch it, perhaps one.
  */
 export function nodesToRetry(fetch: ServiceFetch, reportOf: ReportOf): readonly string[] {
-  const { serviceId, spec, askedIds, needed } = fetch;
+  const { serviceId, spec, requestedIds, needed } = fetch;
   const lacking = lackingIds(fetch, reportOf);
-  const holders = askedIds.length - lacking.length;
+  const holders = requestedIds.length - lacking.length;
   if (holders >= needed || (holders === 0 && !isJobTemplate(spec))) return [];
   return lacking.filter((id) => hasResult(reportOf(serviceId, id)));
 }
@@ -132,7 +134,7 @@ export const failUnapplied = (
   now: number,
 ): readonly Change[] => [
   patchOf('release', release.id, { failure }),
-  ended(release, 'failed', now),
+  endRelease(release, 'failed', now),
 ];
 
 /**
@@ -146,10 +148,10 @@ function standingOf(
   reportOf: ReportOf,
   isQuiet: boolean,
 ): Standing {
-  const { serviceId, spec, askedIds, needed } = fetch;
+  const { serviceId, spec, requestedIds, needed } = fetch;
   const { Name: name, TaskTemplate } = spec;
   const image = TaskTemplate.ContainerSpec.Image.replace(/@.*/, '');
-  const reports = askedIds.flatMap((nodeId) => {
+  const reports = requestedIds.flatMap((nodeId) => {
     const report = reportOf(serviceId, nodeId) ?? (isQuiet ? undefined : begun);
     return report ? { ...report, host: hostOfNode(view, nodeId) } : [];
   });
@@ -176,7 +178,7 @@ function standingOf(
   // The rollback of a failed release has nothing to protect.
   if (error && isUnapplied && config?.FailureAction !== 'continue')
     return { name, state: 'failed', text: `${image}: ${error}` };
-  const nodes = `${here.length} of ${counted(askedIds.length, 'node')}`;
+  const nodes = `${here.length} of ${counted(requestedIds.length, 'node')}`;
   return { name, state: 'done', text: `fetched ${image} on ${nodes}` };
 }
 

@@ -33,7 +33,7 @@ import { hasOnlyWatchedTasks } from './watched.ts';
  * Certificates and the first checks of sites are awaited for `sites`.
  */
 export const releaseTimeMs = {
-  look: 200,
+  poll: 200,
   stable: 5_000,
   logs: 3_000,
   undo: 600_000,
@@ -43,7 +43,7 @@ export const releaseTimeMs = {
 export const noContent: StackContent = { services: [], files: [], networks: [] };
 
 /** Returns the change that ends a release with this outcome, and clears the fields that only a running release needs. */
-export const ended = (
+export const endRelease = (
   { id, isRepeat, likelyNodes }: Release,
   outcome: Outcome,
   now: number,
@@ -66,7 +66,7 @@ export const ended = (
  * because visitors decide how long that takes. It restarts whenever an updated member of a replicated database comes up, because members
  * are updated one at a time.
  */
-export function clockOf(view: View, release: Release, now: number) {
+export function deadlineOf(view: View, release: Release, now: number) {
   const { id, stack, drainingSince, outcome, undone, work } = release;
   const drained = (release.deadline ?? 0) + now - (drainingSince ?? now);
   const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
@@ -93,7 +93,12 @@ export const inStates = (
 ): readonly Standing[] => all.filter(({ state }) => states.includes(state));
 
 /** Records when the services have begun to run or to fail, and returns whether either has lasted long enough to count. */
-export function timed(release: Release, isRunning: boolean, isFailing: boolean, now: number) {
+export function trackStability(
+  release: Release,
+  isRunning: boolean,
+  isFailing: boolean,
+  now: number,
+) {
   const runningSince = isRunning ? (release.runningSince ?? now) : undefined;
   const failingSince = isFailing ? (release.failingSince ?? now) : undefined;
   const isSame = runningSince === release.runningSince && failingSince === release.failingSince;
@@ -136,7 +141,7 @@ export function stabilityText({ runningSince }: Release, now: number): string | 
 }
 
 /** Returns the excused services for which the release stops waiting. It waits for them until the deadline, or until one has failed. */
-function givenUp(view: View, release: Release, open: readonly Standing[], now: number) {
+function excusedToSkip(view: View, release: Release, open: readonly Standing[], now: number) {
   const isLate = now >= (release.deadline ?? 0);
   if (!isLate && inStates(open, 'failed').length === 0) return [];
   const excused = open.filter(({ name }) => isExcused(view, release, name, now));
@@ -149,7 +154,7 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   const open = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
   if (open.length === 0 && isProven(view, release, now)) return succeed(view, release, now);
 
-  const excused = givenUp(view, release, open, now);
+  const excused = excusedToSkip(view, release, open, now);
   const isJudged = ({ name }: Standing): boolean => !excused.some((one) => one.name === name);
   const services = open.filter(isJudged);
   const isRunning = services.length === 0;
@@ -157,7 +162,7 @@ export function watchRelease(view: View, release: Release, now: number): readonl
   const sites = awaitedSites(view, stack, ranMs, now).filter(isJudged);
   const tooSlow = `did not converge within ${Math.round((Math.min(now, deadline) - meta.createdAt) / 1_000)} s`;
   const failed = inStates([...services, ...sites], 'failed');
-  const { changes, hasRun, hasFailed } = timed(release, isRunning, failed.length > 0, now);
+  const { changes, hasRun, hasFailed } = trackStability(release, isRunning, failed.length > 0, now);
 
   // Success is checked before the deadline, so that a leader that checks late does not fail a stack that works.
   if (hasRun && sites.length === 0)
@@ -198,7 +203,7 @@ function keepChanges(view: View, release: Release): readonly Change[] {
 
 const succeed = (view: View, release: Release, now: number): readonly Change[] => [
   ...keepChanges(view, release),
-  ended(release, 'succeeded', now),
+  endRelease(release, 'succeeded', now),
 ];
 
 /** Reports whether a release that has failed only for excused services may become the target of a rollback. */
@@ -245,7 +250,7 @@ function excuse(
   return [
     ...keepChanges(view, release),
     patchOf('release', release.id, { failure: excused }),
-    ended(release, 'failed', now),
+    endRelease(release, 'failed', now),
   ];
 }
 
@@ -268,7 +273,7 @@ function fail(
   const { id, work } = release;
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
   // the earlier content is kept only if the user has asked for a rollback
-  if (work?.before === undefined) return [noted, ended(release, 'failed', now)];
+  if (work?.before === undefined) return [noted, endRelease(release, 'failed', now)];
   const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
   const phase = {
     ...(likelyNodes.length > 0

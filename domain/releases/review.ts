@@ -9,7 +9,12 @@ import {
   presentSlots,
   replicasIn,
 } from '../orchestration/replicas/exits.ts';
-import { earlyCrashMs, isUnknown, isWell, wellForMs } from '../orchestration/replicas/health.ts';
+import {
+  earlyCrashMs,
+  isUnknown,
+  isHealthyReplica,
+  healthyForMs,
+} from '../orchestration/replicas/health.ts';
 import type { Plan } from '../orchestration/planners/plan.ts';
 import type { Slot } from '../orchestration/replicas/slot.ts';
 import { patchOf } from '../store/changes.ts';
@@ -29,20 +34,20 @@ import { isSwitchedOff } from './switched-off.ts';
  * The interval of the review, and how long a release or drift must run to count as good, ms.
  * Nobody watches a change by the docker CLI, so it has to run for longer than a release. So does a paused update.
  */
-export const reviewMs = { look: 5_000, release: 5_000, drift: 60_000 } as const;
+export const reviewMs = { poll: 5_000, release: 5_000, drift: 60_000 } as const;
 /** How many drifted versions are retained: the present one, and the one that a rollback would return to. */
-export const driftsKept = 2;
+export const driftsRetained = 2;
 
 export function planReview(view: View, stack: string, now: number): Plan {
   const current = currentOf(view, stack);
   if (current === undefined) return { changes: [] };
   const present = contentOf(view, stack);
   const verdict = hasDrifted(current.content, present)
-    ? ofDrift(view, current, present, now)
-    : ofRelease(view, current, now);
+    ? reviewDrift(view, current, present, now)
+    : reviewRelease(view, current, now);
   if (verdict === 'settled') return { changes: [] };
   const changes = verdict === 'open' ? [] : [patchOf('release', current.id, verdict)];
-  return { changes, wakeAt: now + reviewMs.look };
+  return { changes, wakeAt: now + reviewMs.poll };
 }
 
 /**
@@ -85,7 +90,7 @@ function culpritOf(
  * Returns the restart-loop mark that makes rollbacks skip a release, or undefined if it needs none.
  * The mark is cleared if the same version runs again, because the cause then was outside of it.
  */
-export function markOf(
+export function loopMarkOf(
   view: View,
   release: Release,
   now: number,
@@ -109,13 +114,13 @@ export function hasRecovered(view: View, name: string, now: number): boolean {
   if (service === undefined) return true;
   if (!runsItsSpec(view, service, now)) return false;
   const knowsExits = presentSlots(view, service).some((slot) => exitsIn(slot).length > 0);
-  return knowsExits || wellForMs(replicasIn(view, service, now)) >= earlyCrashMs;
+  return knowsExits || healthyForMs(replicasIn(view, service, now)) >= earlyCrashMs;
 }
 
 /** Reports whether the current release has failed or is crashing. A slow start, a lost node or an excused service is not its fault. */
 export function isFaulty(view: View, release: Release, now: number): boolean {
   if (isGood(release)) {
-    const mark = markOf(view, release, now);
+    const mark = loopMarkOf(view, release, now);
     const culprits = mark ? [mark.service, ...crashingIn(view, release.stack, now)] : [];
     const excused = release.failure?.services.map(({ name }) => name) ?? [];
     return culprits.some((name) => !excused.includes(name));
@@ -131,7 +136,7 @@ export function lacksOnlyNodes(view: View, service: Service, now: number): boole
   return presentSlots(view, service).every((slot) => {
     const task = currentIn(slot);
     const health = healthIn(view, slot, now);
-    if (task === undefined || isWell(health) || isUnknown(health)) return true;
+    if (task === undefined || isHealthyReplica(health) || isUnknown(health)) return true;
     if (health.state === 'ended') return task.status.state === 'complete' || !endedItself(task);
     return task.status.state === 'pending';
   });
@@ -151,9 +156,9 @@ export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now
   });
 }
 
-function ofRelease(view: View, release: Release, now: number): Verdict {
+function reviewRelease(view: View, release: Release, now: number): Verdict {
   const { stack, outcome, drifts, endedAt = 0 } = release;
-  const loop = markOf(view, release, now);
+  const loop = loopMarkOf(view, release, now);
   if (loop !== release.loop) return { loop };
   if (loop) return 'open';
   const early = culpritOf(view, release, now, endedAt + earlyCrashMs);
@@ -174,7 +179,7 @@ function ofRelease(view: View, release: Release, now: number): Verdict {
 }
 
 /** Reviews a drifted stack. Drift is recorded once it has run well, because a later fault or change would leave no trace of that. */
-function ofDrift(
+function reviewDrift(
   view: View,
   { stack, drifts = [] }: Release,
   present: StackContent,
@@ -186,5 +191,5 @@ function ofDrift(
   const last = drifts.at(-1);
   if (last && !hasDrifted(last, present)) return 'settled';
   const hasRun = (ranForMs(view, stack, now) ?? 0) >= reviewMs.drift;
-  return hasRun ? { drifts: [...others, present].slice(-driftsKept) } : 'open';
+  return hasRun ? { drifts: [...others, present].slice(-driftsRetained) } : 'open';
 }

@@ -42,5 +42,5 @@ export function rotatedValuesAfter(
   return [...others, ...replaced].slice(-limits.rotatedValuesMax);
 }
 
-export const keptSecretWarning = (name: string): string =>
+export const rotatedSecretWarning = (name: string): string =>
   `Warning: secret ${name} keeps its current value, because "natswarm secret update" has replaced the value in this deploy. Put the current value into the project, or restore the old one with "natswarm secret update ${shellWord(name)} FILE".`;

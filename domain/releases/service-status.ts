@@ -11,7 +11,12 @@ import {
 import { isJob, jobEndOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
 import { taskTally } from '../model/task-tally.ts';
-import { areAllUnknown, type Health, isUnknown, isWell } from '../orchestration/replicas/health.ts';
+import {
+  areAllUnknown,
+  type Health,
+  isUnknown,
+  isHealthyReplica,
+} from '../orchestration/replicas/health.ts';
 import { canEnd } from '../spec/labels/compose.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { isWanted } from '../common/task-state.ts';
@@ -80,7 +85,7 @@ export function serviceStatusOf(
 /** Reports whether the only tasks that a service lacks are between two regular runs. */
 export const isResting = (replicas: readonly Health[], desired: number): boolean =>
   replicas.some(({ state }) => state === 'resting') &&
-  replicas.filter((one) => isWell(one) || isUnknown(one)).length >= desired;
+  replicas.filter((one) => isHealthyReplica(one) || isUnknown(one)).length >= desired;
 
 /** Returns what a missing replica waits for, or else why its predecessor failed, or else the cause of a restart loop. */
 function errorIn(slots: readonly TaskHistory[], hasLoop: boolean): string | undefined {

@@ -12,7 +12,12 @@ import { serviceReasons } from '../orchestration/planners/reasons.ts';
 import { isActive, isPaused, rolloutOf } from '../orchestration/planners/update-state.ts';
 import { domainsOf } from '../proxy/status.ts';
 import { presentSlots, replicasIn } from '../orchestration/replicas/exits.ts';
-import { areAllUnknown, type Health, isWell, wellForMs } from '../orchestration/replicas/health.ts';
+import {
+  areAllUnknown,
+  type Health,
+  isHealthyReplica,
+  healthyForMs,
+} from '../orchestration/replicas/health.ts';
 import { servicesOfQuorum } from '../orchestration/replicas/quorum.ts';
 import { newestOf } from '../orchestration/replicas/slot.ts';
 import { canEnd } from '../spec/labels/compose.ts';
@@ -72,7 +77,7 @@ function updateWaitOf(view: View, service: Service, now: number): string | undef
 
 /** Reports whether the service should run, but does so on no live node. Docker's task counts can look complete then. */
 function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]): boolean {
-  if (isJob(service) || replicas.some(isWell)) return false;
+  if (isJob(service) || replicas.some(isHealthyReplica)) return false;
   if (areAllUnknown(replicas)) return true;
   const hasFinished =
     canEnd(service.spec) &&
@@ -183,7 +188,7 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
     return undefined;
   if (siteStandings(view, stack, now).some(({ isPending }) => !isPending)) return undefined;
   if (hidesFault(view, stack)) return undefined;
-  return wellForMs(services.flatMap((service) => replicasIn(view, service, now)));
+  return healthyForMs(services.flatMap((service) => replicasIn(view, service, now)));
 }
 
 /** A routed task that has not passed its start after this time may never do so, ms. */

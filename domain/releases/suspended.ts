@@ -4,12 +4,16 @@ import { prunedConstraint } from '../spec/constraint.ts';
 import { volumeLabels } from '../spec/labels/volume.ts';
 
 /** The natswarm labels that a suspended service retains. */
-const kept: readonly string[] = [volumeLabels.policy, volumeLabels.anonymous, restartLabel];
+const retainedLabels: readonly string[] = [
+  volumeLabels.policy,
+  volumeLabels.anonymous,
+  restartLabel,
+];
 
 /** Returns a service's spec without tasks, ports and routes. A release uses it instead of a removal that it may have to undo. */
 export function suspended<Given extends Spec>(spec: Given): Given {
   const labels = Object.entries(spec.Labels ?? {}).filter(
-    ([name]) => !name.startsWith('natswarm.') || kept.includes(name),
+    ([name]) => !name.startsWith('natswarm.') || retainedLabels.includes(name),
   );
   const stopped = spec.Mode.Replicated
     ? { Mode: { Replicated: { Replicas: 0 } } }

@@ -35,9 +35,9 @@ const rules: readonly (readonly [
 export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
   const { DNSConfig = {} } = spec.TaskTemplate.ContainerSpec;
   const known = before?.TaskTemplate.ContainerSpec.DNSConfig ?? {};
-  for (const [field, isRight, refusal] of rules) {
+  for (const [field, isValid, refusal] of rules) {
     const wrong = DNSConfig[field]?.find(
-      (value) => !isRight(value) && known[field]?.includes(value) !== true,
+      (value) => !isValid(value) && known[field]?.includes(value) !== true,
     );
     if (wrong !== undefined) throw invalid(`ContainerSpec: ${refusal(printableLine(wrong))}`);
   }
@@ -46,8 +46,8 @@ export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
 /** Returns the valid parts of a stored config. Earlier versions did not check it. */
 export const usableDns = (config: DnsConfig = {}): DnsConfig =>
   Object.fromEntries(
-    rules.flatMap(([field, isRight]) => {
+    rules.flatMap(([field, isValid]) => {
       const given = config[field];
-      return given === undefined ? [] : [[field, given.filter(isRight)]];
+      return given === undefined ? [] : [[field, given.filter(isValid)]];
     }),
   );

@@ -9,7 +9,7 @@ import { TemplateBudget } from './template/budget.ts';
 import { expandTemplate, isTemplate, type TemplateData } from './template/template.ts';
 
 /** Runs an expansion, and prefixes its error with the field that was being expanded, as Go's wrapped errors do. */
-function during<T>(what: () => string, run: () => T): T {
+function withErrorContext<T>(what: () => string, run: () => T): T {
   try {
     return run();
   } catch (error) {
@@ -34,7 +34,7 @@ function expander(data: TemplateData): Expand {
 function expandEnv(entry: string, expand: Expand): string {
   const at = entry.indexOf('=');
   if (at === -1 || !isTemplate(entry)) return entry;
-  return during(
+  return withErrorContext(
     () => `expanding env failed: expanding env ${quote(entry)}`,
     () => entry.slice(0, at + 1).concat(expand(entry.slice(at + 1))),
   );
@@ -44,7 +44,7 @@ function expandMap(map: Labels | undefined, what: string, expand: Expand): Label
   if (map === undefined || !Object.values(map).some(isTemplate)) return map;
   const entries = Object.entries(map).map(([key, value]) => [
     key,
-    during(
+    withErrorContext(
       () => `${what}: expanding map entry ${quote(key)}=${quote(value)}`,
       () => expand(value),
     ),
@@ -54,7 +54,7 @@ function expandMap(map: Labels | undefined, what: string, expand: Expand): Label
 
 function expandText(text: string | undefined, what: string, expand: Expand): string | undefined {
   if (text === undefined || !isTemplate(text)) return text;
-  return during(
+  return withErrorContext(
     () => `${what} ${quote(text)}`,
     () => expand(text),
   );
@@ -76,7 +76,7 @@ function expandVolume(volume: VolumeOptions, expand: Expand): VolumeOptions {
 }
 
 function expandMount(mount: Mount, expand: Expand): Mount {
-  return during(
+  return withErrorContext(
     () => 'expanding mounts failed',
     () =>
       compact({
@@ -96,7 +96,7 @@ export function expandContainer(container: ContainerSpec, data: TemplateData): C
   const mounts = Mounts?.map((mount) => expandMount(mount, expand));
   const hostname =
     Hostname !== undefined && isTemplate(Hostname)
-      ? during(
+      ? withErrorContext(
           () => 'expanding hostname failed',
           () => expand(Hostname),
         )

@@ -14,11 +14,11 @@ export function subnetCount(all: readonly IpamConfig[]): number {
 }
 
 /** Lists all errors in an address range, with the texts of Docker's daemon where it has them. */
-export function ipamFlaws(config: IpamConfig): readonly string[] {
+export function ipamErrors(config: IpamConfig): readonly string[] {
   const { Subnet = '', IPRange, Gateway, AuxiliaryAddresses = {} } = config;
   const subnet = ipBlock(Subnet);
   if (subnet === undefined) return [`invalid subnet ${Subnet}: invalid CIDR block notation`];
-  const flaw = subnetFlaw(Subnet, subnet);
+  const error = subnetError(Subnet, subnet);
   const addresses: readonly (readonly [what: string, address: string])[] = [
     ...(Gateway === undefined ? [] : [[`gateway ${Gateway}`, Gateway] as const]),
     ...Object.entries(AuxiliaryAddresses).map(
@@ -26,26 +26,26 @@ export function ipamFlaws(config: IpamConfig): readonly string[] {
     ),
   ];
   return [
-    ...(flaw === undefined ? [] : [`invalid subnet ${Subnet}: ${flaw}`]),
-    ...(IPRange === undefined ? [] : rangeFlaws(IPRange, subnet)),
+    ...(error === undefined ? [] : [`invalid subnet ${Subnet}: ${error}`]),
+    ...(IPRange === undefined ? [] : rangeErrors(IPRange, subnet)),
     ...addresses.flatMap(([what, address]) => {
-      const wrong = addressFlaw(address, subnet);
+      const wrong = addressError(address, subnet);
       return wrong === undefined ? [] : [`invalid ${what}: ${wrong}`];
     }),
   ];
 }
 
 /** The IPv6 ranges for hosts: global addresses, and unique local ones. */
-const forHosts = ['2000::/3', 'fc00::/7'].flatMap((cidr) => ipBlock(cidr) ?? []);
+const ipv6HostRanges = ['2000::/3', 'fc00::/7'].flatMap((cidr) => ipBlock(cidr) ?? []);
 
-function subnetFlaw(text: string, subnet: IpBlock): string | undefined {
+function subnetError(text: string, subnet: IpBlock): string | undefined {
   if (blockText(subnet) !== text) return `it should be ${blockText(subnet)}`;
-  if (text.includes(':') && !forHosts.some((range) => isWithin(range, subnet.first)))
+  if (text.includes(':') && !ipv6HostRanges.some((range) => isWithin(range, subnet.first)))
     return 'it is not a range for hosts; choose one that begins with fd';
   return blockSize(subnet) < subnetSizeMin ? 'it is too small for a gateway and a task' : undefined;
 }
 
-function rangeFlaws(text: string, subnet: IpBlock): readonly string[] {
+function rangeErrors(text: string, subnet: IpBlock): readonly string[] {
   const range = ipBlock(text);
   const invalid = (why: string): readonly string[] => [`invalid ip-range ${text}: ${why}`];
   if (range === undefined) return invalid('invalid CIDR block notation');
@@ -57,7 +57,7 @@ function rangeFlaws(text: string, subnet: IpBlock): readonly string[] {
   return [];
 }
 
-function addressFlaw(text: string, subnet: IpBlock): string | undefined {
+function addressError(text: string, subnet: IpBlock): string | undefined {
   const address = ipNumber(text);
   if (address === undefined) return 'invalid address';
   if (!isWithin(subnet, address))

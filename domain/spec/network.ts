@@ -18,7 +18,7 @@ import {
 } from '../model/decode.ts';
 import { badRequest, invalid } from './faults.ts';
 import { quote } from './go-text.ts';
-import { ipamFlaws, isIpv6, subnetCount } from './ipam.ts';
+import { ipamErrors, isIpv6, subnetCount } from './ipam.ts';
 import { checkName } from './name.ts';
 import { localDrivers } from './networks.ts';
 
@@ -117,8 +117,8 @@ export const existsFault = (name: string): Fault =>
   daemonFault('AlreadyExists', `network with name ${name} already exists`);
 
 function checkIpam(wire: Wire): void {
-  const flaws = (wire.IPAM?.Config ?? []).flatMap(ipamFlaws);
-  if (flaws.length > 0) throw badRequest(['invalid network config:', ...flaws].join('\n'));
+  const errors = (wire.IPAM?.Config ?? []).flatMap(ipamErrors);
+  if (errors.length > 0) throw badRequest(['invalid network config:', ...errors].join('\n'));
   if (wire.EnableIPv4 === false)
     throw badRequest('IPv4 cannot be disabled in a Swarm scoped network');
   checkSubnets(wire);
@@ -192,9 +192,9 @@ function checkOptions(wire: Wire): void {
     if (value === undefined) continue;
     // one identifier for each subnet
     const numbers = name === vniOption ? value.split(',', subnets + 1) : [value];
-    const isRight = (one: string): boolean =>
+    const isValid = (one: string): boolean =>
       /^\d{1,9}$/.test(one) && Number(one) >= least && Number(one) <= most;
-    if (!numbers.every(isRight))
+    if (!numbers.every(isValid))
       throw invalid(`option ${name} must be a whole number from ${least} to ${most}`);
     if (numbers.length > subnets)
       throw invalid(`option ${name} has more numbers than the network has subnets`);

@@ -52,7 +52,7 @@ export function pluginAddressOn(
 /** Resolves networks for storage: those of the cluster to IDs, those of the engine to names. */
 export const networksFrom = (
   networks: readonly NetworkAttachmentConfig[],
-  idOf: (word: string) => string,
+  idOf: (nameOrId: string) => string,
 ): readonly NetworkAttachmentConfig[] =>
   networks.map((network) =>
     predefinedNetworks.has(network.Target) ? network : { ...network, Target: idOf(network.Target) },

@@ -1,6 +1,6 @@
 /** EndpointSpec: published ports and the mode of service discovery. */
 import type { Service } from '../model/objects.ts';
-import { isMeshPort, isOpen, portKey } from '../model/ports.ts';
+import { isMeshPort, needsPublishedPort, portKey } from '../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../model/spec.ts';
 import { compact } from '../common/compact.ts';
 import type { TypeOf } from '../model/decode.ts';
@@ -41,7 +41,7 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined): void {
   const seen = new Set<string>();
   for (const port of endpoint?.Ports ?? []) {
     if (isMeshPort(port)) checkMeshPort(port, endpoint?.Mode);
-    if (isOpen(port)) continue;
+    if (needsPublishedPort(port)) continue;
     if (seen.has(portKey(port))) throw invalid('EndpointSpec: duplicate published ports provided');
     seen.add(portKey(port));
   }
@@ -70,16 +70,16 @@ export function withAllocatedPorts(
   ports: readonly PortConfig[],
   allocated: readonly PortConfig[],
 ): readonly PortConfig[] {
-  const fixed = new Set(ports.filter((port) => !isOpen(port)).map(portKey));
+  const fixed = new Set(ports.filter((port) => !needsPublishedPort(port)).map(portKey));
   const chosen = allocated.filter((port) => isMeshPort(port) && !fixed.has(portKey(port)));
   return ports.map((port) => {
-    if (!isMeshPort(port) || !isOpen(port)) return port;
+    if (!isMeshPort(port) || !needsPublishedPort(port)) return port;
     const i = chosen.findIndex(
       ({ Protocol, TargetPort }) => Protocol === port.Protocol && TargetPort === port.TargetPort,
     );
-    const [kept] = i < 0 ? [] : chosen.splice(i, 1);
-    return kept?.PublishedPort === undefined
+    const [allocatedPort] = i < 0 ? [] : chosen.splice(i, 1);
+    return allocatedPort?.PublishedPort === undefined
       ? port
-      : { ...port, PublishedPort: kept.PublishedPort };
+      : { ...port, PublishedPort: allocatedPort.PublishedPort };
   });
 }

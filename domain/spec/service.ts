@@ -141,7 +141,7 @@ export interface SpecOptions {
   readonly apiVersion: string;
   readonly newName: () => string;
   /** Resolves a network of the cluster to its ID, or throws. Without it, names stay unresolved. */
-  readonly networkId?: (word: string) => string;
+  readonly networkId?: (nameOrId: string) => string;
   /** The replicas of a spec that names no number; 1 by default. */
   readonly replicas?: () => number;
 }
@@ -150,9 +150,11 @@ export interface SpecOptions {
 export function convertServiceSpec(input: unknown, options: SpecOptions): ServiceSpec {
   const wire = decode(serviceType, input, options.apiVersion);
   // The deprecated field counts only if the task has no networks.
-  const asked = wire.TaskTemplate.Networks ?? wire.Networks;
-  const { networkId = (word) => word } = options;
-  const TaskTemplate = withLabelledFields(taskFrom(wire, asked && networksFrom(asked, networkId)));
+  const requestedNetworks = wire.TaskTemplate.Networks ?? wire.Networks;
+  const { networkId = (nameOrId) => nameOrId } = options;
+  const TaskTemplate = withLabelledFields(
+    taskFrom(wire, requestedNetworks && networksFrom(requestedNetworks, networkId)),
+  );
   const UpdateConfig = wire.UpdateConfig && updateConfigFrom(wire.UpdateConfig);
   const RollbackConfig = wire.RollbackConfig && updateConfigFrom(wire.RollbackConfig);
   const EndpointSpec = wire.EndpointSpec && endpointSpecFrom(wire.EndpointSpec);

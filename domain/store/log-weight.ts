@@ -24,9 +24,9 @@ export class LogWeight {
     this.#bytes += bytes;
     this.#tail.push(bytes);
     this.#tailBytes += bytes;
-    while (this.tailRecords > limits.logTailRecordsKept || this.#isTailLarge)
+    while (this.tailRecords > limits.logTailRecordsRetained || this.#isTailLarge)
       this.#tailBytes -= this.#tail[this.#first++] ?? 0;
-    if (this.#first < limits.logTailRecordsKept) return;
+    if (this.#first < limits.logTailRecordsRetained) return;
     this.#tail = this.#tail.slice(this.#first);
     this.#first = 0;
   }
@@ -53,6 +53,6 @@ export class LogWeight {
   }
 
   get #isTailLarge(): boolean {
-    return this.#tailBytes > limits.logTailBytesKept && this.tailRecords > 0;
+    return this.#tailBytes > limits.logTailBytesRetained && this.tailRecords > 0;
   }
 }

@@ -6,7 +6,7 @@ import { proxyId } from '../model/proxy.ts';
 import { recoveryOf } from '../model/recovery.ts';
 import type { StackContent } from '../model/release.ts';
 import type { Labels } from '../model/spec.ts';
-import { isHere } from '../model/task-phase.ts';
+import { isLiveOnNode } from '../model/task-phase.ts';
 import { isJobTemplate } from '../spec/job-template.ts';
 import { stackOf } from '../spec/labels/stack.ts';
 import type { View } from './view.ts';
@@ -20,12 +20,12 @@ export const isNodeUp = (view: View, nodeId: string): boolean =>
 /** Returns a live task of this node, and throws for any other, because a node may act only for its own tasks. */
 export function taskOn(view: View, nodeId: string, taskId: string): Task {
   const task = view.task(taskId);
-  if (isHere(task) && task.nodeId === nodeId) return task;
+  if (isLiveOnNode(task) && task.nodeId === nodeId) return task;
   throw new Fault('NotFound', `task ${taskId} is not on this node`);
 }
 
 /** Returns the service that a name in a label refers to. A service of the same stack takes precedence. */
-export function serviceMeant(view: View, labels: Labels, name: string): Service | undefined {
+export function resolveServiceName(view: View, labels: Labels, name: string): Service | undefined {
   const stack = stackOf(labels);
   const ofStack = stack === undefined ? undefined : view.serviceByName(`${stack}_${name}`);
   return ofStack ?? view.serviceByName(name);

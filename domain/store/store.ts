@@ -124,7 +124,7 @@ export class Store implements View {
   }
 
   #change(change: Change, tx: Transaction): Applied {
-    if (change.op === 'create') return this.#change(this.#whole(change), tx);
+    if (change.op === 'create') return this.#change(this.#withTemplate(change), tx);
     const id = change.op === 'put' ? change.object.id : change.id;
     const before = this.#all[change.kind].get(id);
     if (change.op === 'delete') {
@@ -140,7 +140,7 @@ export class Store implements View {
   }
 
   /** Expands a `create` into a `put` by adding the fields from the service's spec. All tasks of one version share that spec object. */
-  #whole({ object }: CreateTask): Change {
+  #withTemplate({ object }: CreateTask): Change {
     const service = this.#all.service.get(object.serviceId);
     assert(
       service !== undefined && service.specVersion === object.specVersion,

@@ -87,8 +87,8 @@ async function findLegacy(
     },
   )) as { readonly Implements?: unknown };
   const { Implements } = manifest;
-  const isIt = (one: unknown): boolean => String(one).toLowerCase() === capability;
-  if (Array.isArray(Implements) && Implements.some(isIt)) return address;
+  const isCapability = (one: unknown): boolean => String(one).toLowerCase() === capability;
+  if (Array.isArray(Implements) && Implements.some(isCapability)) return address;
   throw failed(
     `Plugin does not implement the requested driver: plugin="${name}", requested implementation="${capability}"`,
   );

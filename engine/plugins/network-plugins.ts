@@ -22,8 +22,8 @@ export function networkPlugins(
 ): NetworkDrivers {
   const call = async (driver: string, method: string, body: object, scope: AbortSignal) => {
     const address = await findPlugin(engine(), driver, capability, scope, dirs);
-    const answer = await callPlugin(address, `/NetworkDriver.${method}`, body, scope);
-    const response = decode(responseType, answer);
+    const reply = await callPlugin(address, `/NetworkDriver.${method}`, body, scope);
+    const response = decode(responseType, reply);
     if (response.Err !== undefined) throw pluginError(response.Err);
     return response;
   };

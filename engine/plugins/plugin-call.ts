@@ -17,17 +17,17 @@ export async function callPlugin(
   body: object,
   scope: AbortSignal,
 ): Promise<unknown> {
-  const answer = await send(address, method, JSON.stringify(body), scope);
-  const tooLarge = new Error(`the response is larger than ${limits.pluginAnswerBytesMax} bytes`);
-  const text = (await readAtMost(answer, limits.pluginAnswerBytesMax, tooLarge)).toString();
+  const response = await send(address, method, JSON.stringify(body), scope);
+  const tooLarge = new Error(`the response is larger than ${limits.pluginResponseBytesMax} bytes`);
+  const text = (await readAtMost(response, limits.pluginResponseBytesMax, tooLarge)).toString();
   const parsed = jsonFrom(text);
-  if (answer.statusCode === 200 && typeof parsed === 'object' && parsed !== null) return parsed;
+  if (response.statusCode === 200 && typeof parsed === 'object' && parsed !== null) return parsed;
   const { Err } = (parsed ?? {}) as { readonly Err?: unknown };
   if (typeof Err === 'string' && Err !== '') throw pluginError(Err);
   throw new Error(
-    answer.statusCode === 200
+    response.statusCode === 200
       ? 'the response is not valid JSON'
-      : `${method} failed with status ${answer.statusCode}`,
+      : `${method} failed with status ${response.statusCode}`,
   );
 }
 

@@ -23,8 +23,8 @@ export const secretPlugins = (
   },
   async fetch(driver, request, scope) {
     const address = await findPlugin(engine(), driver, capability, scope, dirs);
-    const answer = await callPlugin(address, '/SecretProvider.GetSecret', request, scope);
-    const { Value = '', Err } = decode(responseType, answer);
+    const response = await callPlugin(address, '/SecretProvider.GetSecret', request, scope);
+    const { Value = '', Err } = decode(responseType, response);
     if (Err !== undefined) throw pluginError(Err);
     checkData('secret', { Data: Value });
     return Value;

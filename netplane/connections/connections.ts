@@ -14,7 +14,7 @@ export interface ConnectionList {
   /** As `conntrack` prints it. */
   readonly text: string;
   /** How long the kernel keeps closed connections, s. */
-  readonly keptS: number;
+  readonly retentionS: number;
 }
 
 /**
@@ -22,13 +22,14 @@ export interface ConnectionList {
  * @param services maps task addresses to service IDs
  */
 export function openConnections(
-  { text, keptS }: ConnectionList,
+  { text, retentionS }: ConnectionList,
   services: ReadonlyMap<string, string>,
 ): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { leftS, tcpState = '', responder } of conntrackEntries(text)) {
     const service = services.get(responder);
-    if (service === undefined || (tcpState === 'TIME_WAIT' && keptS - leftS > recentS)) continue;
+    if (service === undefined || (tcpState === 'TIME_WAIT' && retentionS - leftS > recentS))
+      continue;
     counts.set(service, (counts.get(service) ?? 0) + (closing.has(tcpState) ? 0 : 1));
   }
   return counts;

@@ -4,7 +4,8 @@ import { errorText } from '../../domain/common/errors.ts';
 import type { RunProgram } from '../run.ts';
 
 /** Reports whether conntrack failed only because no connection matched. */
-const isNone = (error: unknown): boolean => errorText(error).includes(' 0 flow entries have been ');
+const isNoMatch = (error: unknown): boolean =>
+  errorText(error).includes(' 0 flow entries have been ');
 
 /** Changes the kernel's connections: all at once, or one by one with a conntrack older than 1.4.7. */
 export class Conntrack {
@@ -22,12 +23,12 @@ export class Conntrack {
   async change(lines: readonly string[]): Promise<void> {
     if (this.#readsFiles && (await this.#load(lines))) return;
     this.#readsFiles = false;
-    const complaints: unknown[] = [];
+    const errors: unknown[] = [];
     for (const line of lines)
       await this.#run(['conntrack', ...line.split(' ')]).catch((error: unknown) => {
-        if (!isNone(error)) complaints.push(error);
+        if (!isNoMatch(error)) errors.push(error);
       });
-    if (complaints.length > 0) throw complaints[0];
+    if (errors.length > 0) throw errors[0];
   }
 
   /** Runs all lines at once with `--load-file`. Resolves with false if conntrack does not support that. */

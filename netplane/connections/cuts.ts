@@ -5,28 +5,32 @@ import type { Problems } from '../problems.ts';
 import { conntrackEntries } from './conntrack.ts';
 
 /** Addresses of tasks that have ended, and of those that are stopping. */
-export interface Ends {
+export interface EndedAddresses {
   readonly dead: Set<string>;
   readonly leaving: Set<string>;
 }
-const noEnds = (): Ends => ({ dead: new Set(), leaving: new Set() });
+const noEnds = (): EndedAddresses => ({ dead: new Set(), leaving: new Set() });
 
-function addTo(ends: Ends, { dead, leaving }: Record<keyof Ends, Iterable<string>>): void {
+function addTo(
+  ends: EndedAddresses,
+  { dead, leaving }: Record<keyof EndedAddresses, Iterable<string>>,
+): void {
   for (const address of dead) ends.dead.add(address);
   for (const address of leaving) ends.leaving.add(address);
 }
 
-const attempts = (address: string): string => `-D -p 6 --state SYN_SENT -r ${address}`;
+const deleteAttempts = (address: string): string => `-D -p 6 --state SYN_SENT -r ${address}`;
 
 /** Returns the `conntrack` arguments that delete the open connections of dead tasks, and pending attempts to stopping ones. */
-export function deletions(listing: string, { dead, leaving }: Ends): readonly string[] {
+export function deletions(listing: string, { dead, leaving }: EndedAddresses): readonly string[] {
   const lines = new Set<string>();
   for (const { protocol, tcpState, responder } of conntrackEntries(listing)) {
     // conntrack deletes by addresses and ports. A client may reuse those of a closed connection, and would be reset.
     if (tcpState === 'TIME_WAIT' || tcpState === 'CLOSE') continue;
     if (dead.has(responder))
       lines.add(`-D -p ${protocol}${tcpState ? ` --state ${tcpState}` : ''} -r ${responder}`);
-    else if (tcpState === 'SYN_SENT' && leaving.has(responder)) lines.add(attempts(responder));
+    else if (tcpState === 'SYN_SENT' && leaving.has(responder))
+      lines.add(deleteAttempts(responder));
   }
   return [...lines];
 }
@@ -47,7 +51,7 @@ export class Cuts {
     this.#rounds = new Rounds(() => this.#cut());
   }
 
-  note(ends: Record<keyof Ends, Iterable<string>>): void {
+  note(ends: Record<keyof EndedAddresses, Iterable<string>>): void {
     addTo(this.#noted, ends);
   }
 
@@ -55,7 +59,7 @@ export class Cuts {
    * Runs `update` and, if it succeeds, starts deleting the connections to the addresses that were noted before it.
    * @param update changes the rules; resolves with the UDP ports that lead to tasks for the first time
    */
-  async after(update: () => Promise<readonly string[]>): Promise<void> {
+  async cutAfter(update: () => Promise<readonly string[]>): Promise<void> {
     const noted = this.#noted;
     this.#noted = noEnds();
     const ports = await update().catch((error: unknown) => {
@@ -82,7 +86,7 @@ export class Cuts {
     }
   }
 
-  async #deletions(ends: Ends): Promise<readonly string[]> {
+  async #deletions(ends: EndedAddresses): Promise<readonly string[]> {
     const addresses = [...ends.dead, ...ends.leaving];
     if (addresses.length === 0) return [];
     try {
@@ -92,7 +96,7 @@ export class Cuts {
       // There are too many connections to list, so delete by address. A rare reset is better than clients that hang.
       return [
         ...Array.from(ends.dead, (address) => `-D -r ${address}`),
-        ...Array.from(ends.leaving, attempts),
+        ...Array.from(ends.leaving, deleteAttempts),
       ];
     }
   }

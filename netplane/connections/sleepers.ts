@@ -28,16 +28,16 @@ export class Sleepers {
   check(): void {
     if (!this.#hasFailed) return;
     if (this.#stop === undefined) this.#start();
-    else this.#mend();
+    else this.#clearFailure();
   }
 
   stop(): void {
     this.#stop?.();
     this.#stop = undefined;
-    this.#mend();
+    this.#clearFailure();
   }
 
-  #mend(): void {
+  #clearFailure(): void {
     this.#hasFailed = false;
     this.#options.problems.resolve('sleepers');
   }

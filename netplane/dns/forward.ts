@@ -8,7 +8,7 @@ import { readMessages, withLength } from './stream.ts';
 
 const port = 53;
 /** Time without a response after which the next name server is queried, too, ms. */
-const patienceMs = 1_000;
+const staggerMs = 1_000;
 const serversMax = 8;
 
 /**
@@ -16,18 +16,18 @@ const serversMax = 8;
  * except for a new random ID, which others would need to forge a response.
  * @returns the first response that is not a refusal, the first refusal if all refuse, and undefined without responses
  */
-export async function askUpstreams(
+export async function queryUpstreams(
   { servers, sources, timeoutMs }: Upstreams,
   message: Buffer,
   transport: 'udp' | 'tcp',
 ): Promise<Buffer | undefined> {
-  const question = Buffer.from(message);
-  question.writeUInt16BE(randomInt(0x1_0000), 0);
+  const query = Buffer.from(message);
+  query.writeUInt16BE(randomInt(0x1_0000), 0);
   const end = new AbortController();
   const timer = setTimeout(() => end.abort(), timeoutMs);
   let refusal: Buffer | undefined;
-  const ask = async (server: HostPort): Promise<Buffer> => {
-    const reply = await (transport === 'udp' ? askByUdp : askByTcp)(server, question, end.signal);
+  const queryServer = async (server: HostPort): Promise<Buffer> => {
+    const reply = await (transport === 'udp' ? queryByUdp : queryByTcp)(server, query, end.signal);
     if (reply === undefined) throw new Error('no answer');
     message.copy(reply, 0, 0, 2);
     if (!isRefusal(reply)) return reply;
@@ -36,19 +36,21 @@ export async function askUpstreams(
   };
   const known = servers.flatMap(hostPortOf).slice(0, serversMax);
   // The stagger is short enough to leave time for the last server.
-  const silenceMs = Math.min(patienceMs, timeoutMs / (known.length + 1));
-  const asked: Promise<Buffer>[] = [];
+  const silenceMs = Math.min(staggerMs, timeoutMs / (known.length + 1));
+  const pending: Promise<Buffer>[] = [];
   try {
     for (const server of known) {
       // After a stall, the time may be up already. Nothing would close the socket of another query.
       if (end.signal.aborted) break;
-      const last = ask({ ...server, localAddress: sources?.get(server.host) });
-      asked.push(last);
+      const last = queryServer({ ...server, localAddress: sources?.get(server.host) });
+      pending.push(last);
       const silence = pause(silenceMs, undefined, { signal: end.signal });
-      const found = await Promise.race([Promise.any(asked), last, silence]).catch(() => undefined);
+      const found = await Promise.race([Promise.any(pending), last, silence]).catch(
+        () => undefined,
+      );
       if (found !== undefined) return found;
     }
-    return await Promise.any(asked).catch(() => refusal);
+    return await Promise.any(pending).catch(() => refusal);
   } finally {
     clearTimeout(timer);
     end.abort();
@@ -81,31 +83,31 @@ function withZone(host: string): string {
 const headBytes = 12;
 const replyBit = 0x80;
 
-const isReplyTo = (question: Buffer, reply: Buffer): boolean =>
+const isReplyTo = (query: Buffer, reply: Buffer): boolean =>
   reply.length >= headBytes &&
-  reply.readUInt16BE(0) === question.readUInt16BE(0) &&
+  reply.readUInt16BE(0) === query.readUInt16BE(0) &&
   (reply.readUInt8(2) & replyBit) !== 0;
 
 /** Server failure, not implemented, refused (RFC 1035): another server may have the name. */
 const refusals: ReadonlySet<number> = new Set([2, 4, 5]);
 /** Flags of the second and third byte: authoritative answer, recursion available. */
-const knowsBit = 0x04;
-const asksBit = 0x80;
+const authoritativeBit = 0x04;
+const recursionBit = 0x80;
 
 /** Reports whether a reply is a refusal. As in glibc, that includes an empty one from a server neither authoritative nor recursive. */
 function isRefusal(reply: Buffer): boolean {
   const isLame =
-    (reply.readUInt8(2) & knowsBit) === 0 &&
-    (reply.readUInt8(3) & asksBit) === 0 &&
+    (reply.readUInt8(2) & authoritativeBit) === 0 &&
+    (reply.readUInt8(3) & recursionBit) === 0 &&
     reply.readUInt16BE(6) === 0 &&
     reply.readUInt16BE(10) === 0;
   const code = reply.readUInt8(3) & 0xf;
   return refusals.has(code) || (code === 0 && isLame);
 }
 
-function askByUdp(
+function queryByUdp(
   { host, port, localAddress }: HostPort,
-  question: Buffer,
+  query: Buffer,
   scope: AbortSignal,
 ): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
@@ -119,13 +121,13 @@ function askByUdp(
     };
     scope.addEventListener('abort', () => end(), { once: true });
     socket.on('message', (reply) => {
-      if (isReplyTo(question, reply)) end(reply);
+      if (isReplyTo(query, reply)) end(reply);
     });
     // No route, or an ICMP error: the next server may be reachable.
     socket.on('error', () => end());
     socket.on('connect', () => {
       if (!isOpen) return;
-      socket.send(question, (error) => {
+      socket.send(query, (error) => {
         if (error !== null) end();
       });
     });
@@ -134,9 +136,9 @@ function askByUdp(
   });
 }
 
-function askByTcp(
+function queryByTcp(
   { host, port, localAddress }: HostPort,
-  question: Buffer,
+  query: Buffer,
   scope: AbortSignal,
 ): Promise<Buffer | undefined> {
   return new Promise((resolve) => {
@@ -147,10 +149,10 @@ function askByTcp(
     };
     scope.addEventListener('abort', () => end(), { once: true });
     readMessages(socket, (reply) => {
-      if (isReplyTo(question, reply)) end(reply);
+      if (isReplyTo(query, reply)) end(reply);
     });
     socket.on('error', () => end());
     socket.on('close', () => end());
-    socket.write(withLength(question));
+    socket.write(withLength(query));
   });
 }

@@ -11,7 +11,7 @@ import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
 import type { NameSource } from './ports.ts';
 
 /** Prefix of the service's own name servers. Resolvers in containers ignore the line as a comment. */
-const others = '# others: ';
+const ownServersPrefix = '# others: ';
 
 interface Settings {
   readonly nameservers: readonly string[];
@@ -67,7 +67,7 @@ export function resolvConf(
   return [
     ...(needsEngine ? [`nameserver ${engineResolver}`] : []),
     `nameserver ${gateway}`,
-    ...(Nameservers.length > 0 ? [`${others}${Nameservers.join(' ')}`] : []),
+    ...(Nameservers.length > 0 ? [`${ownServersPrefix}${Nameservers.join(' ')}`] : []),
     ...(search.length > 0 ? [`search ${search.join(' ')}`] : []),
     `options ${options.join(' ')}`,
     '',
@@ -75,7 +75,7 @@ export function resolvConf(
 }
 
 /** Without a name server in its file, a machine queries itself. */
-const itself = ['127.0.0.1'];
+const localhostServers = ['127.0.0.1'];
 
 /**
  * Returns the `NameSource` for containers. External names go to the service's own name servers, or else to this machine's.
@@ -101,9 +101,9 @@ export const nameSource = (
     const task = settingsIn(ofTask);
     const { options } = ofTask === '' ? machine : task;
     const timeoutMs = timeoutIn(options);
-    if (!names.mayAskOutside(client)) return { servers: [], timeoutMs };
+    if (!names.mayResolveExternal(client)) return { servers: [], timeoutMs };
     const own = ownServersIn(ofTask);
-    const known = machine.nameservers.length > 0 ? machine.nameservers : itself;
+    const known = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
     const { reachable, sources } = routesTo(names, client, own);
     const servers = own.length > 0 ? reachable : known;
     // The gateway takes one place in the engine's list, so only the daemon can query a third server.
@@ -145,14 +145,14 @@ function routesTo(
 /** Default timeout of resolvers, s. Clients with a longer one receive an error after this time. */
 const timeoutS = 5;
 function timeoutIn(options: readonly string[]): number {
-  const said = options.flatMap((option) => /^timeout:(\d+)$/.exec(option)?.[1] ?? []).at(-1);
-  return 1_000 * Math.min(timeoutS, Math.max(1, Number(said ?? timeoutS)));
+  const configured = options.flatMap((option) => /^timeout:(\d+)$/.exec(option)?.[1] ?? []).at(-1);
+  return 1_000 * Math.min(timeoutS, Math.max(1, Number(configured ?? timeoutS)));
 }
 
 /** Returns the service's own name servers from a container's file. It skips invalid ones, which an earlier version wrote. */
 function ownServersIn(resolvConf: string): readonly string[] {
-  const line = resolvConf.split('\n').find((one) => one.startsWith(others)) ?? '';
-  return line.slice(others.length).split(' ').filter(isNameserver);
+  const line = resolvConf.split('\n').find((one) => one.startsWith(ownServersPrefix)) ?? '';
+  return line.slice(ownServersPrefix.length).split(' ').filter(isNameserver);
 }
 
 /** Returns a file's text, or '' if it cannot be read. */

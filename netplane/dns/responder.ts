@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { heldDns } from '../../domain/orchestration/network/container-dns.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { background, type Report } from '../../lib/report.ts';
-import { answer, failure, isKnown } from './answer.ts';
-import { askUpstreams } from './forward.ts';
+import { resolveQuery, serverFailureResponse, isKnown } from './response.ts';
+import { queryUpstreams } from './forward.ts';
 import type { NameSource } from './ports.ts';
 import { readMessages, withLength } from './stream.ts';
 
@@ -25,7 +25,7 @@ interface Listener {
   readonly tcp: Server;
 }
 
-interface Asked {
+interface IncomingQuery {
   readonly client: string;
   readonly message: Buffer;
   readonly transport: 'udp' | 'tcp';
@@ -54,7 +54,7 @@ export class DnsResponder {
   readonly #options: ResponderOptions;
   readonly #listeners = new Map<string, Listener>();
   /** Number of forwarded queries without a response. */
-  #asked = 0;
+  #pendingForwards = 0;
 
   constructor(options: ResponderOptions) {
     this.#options = options;
@@ -95,7 +95,7 @@ export class DnsResponder {
     stopReading(held.udp);
     const deadline = performance.now() + drainLimitMs;
     do await sleep(10);
-    while (this.#asked > 0 && performance.now() < deadline);
+    while (this.#pendingForwards > 0 && performance.now() < deadline);
   }
 
   #open(address: string): Listener {
@@ -105,11 +105,11 @@ export class DnsResponder {
     const listener = { udp, tcp };
     this.#listeners.set(address, listener);
     udp.on('message', (message, from) => {
-      const reply = (answered: Buffer): void => {
+      const reply = (response: Buffer): void => {
         // the network may have been removed meanwhile
-        if (this.#listeners.get(address) === listener) udp.send(answered, from.port, from.address);
+        if (this.#listeners.get(address) === listener) udp.send(response, from.port, from.address);
       };
-      this.#take({ client: from.address, message, transport: 'udp', reply });
+      this.#handle({ client: from.address, message, transport: 'udp', reply });
     });
     // Later errors, such as a container that ends before its response, must not end the server.
     udp.on('error', () => undefined);
@@ -141,36 +141,38 @@ export class DnsResponder {
     socket.setTimeout(idleMs, () => socket.destroy());
     socket.on('error', () => socket.destroy());
     const { remoteAddress: client = '' } = socket;
-    const reply = (answered: Buffer): void => {
-      if (socket.writable) socket.write(withLength(answered));
+    const reply = (response: Buffer): void => {
+      if (socket.writable) socket.write(withLength(response));
     };
-    readMessages(socket, (message) => this.#take({ client, message, transport: 'tcp', reply }));
+    readMessages(socket, (message) => this.#handle({ client, message, transport: 'tcp', reply }));
   }
 
   /** Handles a query in the background, so that a failure affects only that query. */
-  #take(asked: Asked): void {
+  #handle(query: IncomingQuery): void {
     const { report = () => undefined } = this.#options;
-    background(this.#answer(asked), report, 'name_not_answered');
+    background(this.#respond(query), report, 'name_not_answered');
   }
 
-  async #answer({ client, message, transport, reply }: Asked): Promise<void> {
+  async #respond({ client, message, transport, reply }: IncomingQuery): Promise<void> {
     const { names, random } = this.#options;
-    const verdict = answer(names, client, message, transport, random);
+    const verdict = resolveQuery(names, client, message, transport, random);
     if (verdict?.kind === 'answer') return reply(verdict.bytes);
     // Queries above the limit are dropped: resolvers repeat them after a while.
-    if (verdict === undefined || this.#asked >= limits.dnsQuestionsMax) return;
-    this.#asked += 1;
+    if (verdict === undefined || this.#pendingForwards >= limits.dnsQueriesMax) return;
+    this.#pendingForwards += 1;
     try {
       const upstreams = names.upstreams(client);
       const isLeft = upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
-      const found = isLeft ? undefined : await askUpstreams(upstreams, message, transport);
+      const found = isLeft ? undefined : await queryUpstreams(upstreams, message, transport);
       const isOutside = found !== undefined && isKnown(found);
       // Unlike NXDOMAIN, a failure makes the engine's resolver query the container's own servers.
       const negative = upstreams.leftToEngine ? undefined : found;
-      const told = isOutside ? found : (verdict.otherwise ?? negative ?? failure(message));
-      if (told !== undefined) reply(told);
+      const response = isOutside
+        ? found
+        : (verdict.otherwise ?? negative ?? serverFailureResponse(message));
+      if (response !== undefined) reply(response);
     } finally {
-      this.#asked -= 1;
+      this.#pendingForwards -= 1;
     }
   }
 }

@@ -9,14 +9,14 @@ export function withLength(message: Buffer): Buffer {
 
 /** Passes each DNS message of a TCP connection to `take`. It buffers at most one incomplete message, of up to 64 KiB. */
 export function readMessages(socket: Socket, take: (message: Buffer) => void): void {
-  let held = Buffer.alloc(0);
+  let buffered = Buffer.alloc(0);
   socket.on('data', (data: Buffer) => {
-    held = Buffer.concat([held, data]);
-    while (held.length >= 2) {
-      const end = 2 + held.readUInt16BE(0);
-      if (held.length < end) return;
-      const message = Buffer.from(held.subarray(2, end));
-      held = held.subarray(end);
+    buffered = Buffer.concat([buffered, data]);
+    while (buffered.length >= 2) {
+      const end = 2 + buffered.readUInt16BE(0);
+      if (buffered.length < end) return;
+      const message = Buffer.from(buffered.subarray(2, end));
+      buffered = buffered.subarray(end);
       take(message);
     }
   });

@@ -1,4 +1,4 @@
-import { isWhole } from '../../domain/orchestration/network/engine-rules.ts';
+import { hasStartupRules } from '../../domain/orchestration/network/engine-rules.ts';
 import { acceptRulesIn } from '../../domain/orchestration/network/forward-chain.ts';
 import { Rounds } from '../../lib/async.ts';
 import { EngineIptables } from './engine-iptables.ts';
@@ -42,9 +42,9 @@ export class EngineFirewall {
    * Repairs the engine's iptables rules, and returns the firewall's state.
    * @param needsIpv6 whether natswarm has rules in ip6tables. Otherwise, a failure there must not hold up the repair for IPv4
    */
-  async look(needsIpv6 = false): Promise<Firewall> {
+  async inspect(needsIpv6 = false): Promise<Firewall> {
     const found = await this.#ipv4.read();
-    const ofNftables = isWhole(found) ? undefined : await this.#ofNftables();
+    const ofNftables = hasStartupRules(found) ? undefined : await this.#ofNftables();
     if (ofNftables !== undefined) {
       // the engine has removed its iptables rules itself
       this.#ipv4.forget();

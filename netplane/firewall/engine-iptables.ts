@@ -1,8 +1,8 @@
 import {
   type IptablesRules,
   isFlushed,
-  isWhole,
-  restoration,
+  hasStartupRules,
+  restoreScript,
 } from '../../domain/orchestration/network/engine-rules.ts';
 import {
   acceptRulesIn,
@@ -46,7 +46,7 @@ export class EngineIptables {
   /** Restores missing rules, and moves natswarm's after the user's. Resolves with the resulting rules. */
   async repair(found: IptablesRules): Promise<IptablesRules> {
     const rules = await this.#reorder(await this.#restore(found));
-    if (isWhole(rules)) this.#known = rules;
+    if (hasStartupRules(rules)) this.#known = rules;
     return rules;
   }
 
@@ -71,11 +71,11 @@ export class EngineIptables {
   async #restore(found: IptablesRules): Promise<IptablesRules> {
     // a starting engine removes some rules for a moment, so a partial loss must be seen twice
     const isLost = this.#isBroken || isFlushed(found);
-    this.#isBroken = this.#known !== undefined && !isWhole(found);
-    if (this.#known === undefined || isWhole(found) || !isLost) return found;
-    await this.#load(restoration(this.#known, found));
+    this.#isBroken = this.#known !== undefined && !hasStartupRules(found);
+    if (this.#known === undefined || hasStartupRules(found) || !isLost) return found;
+    await this.#load(restoreScript(this.#known, found));
     const restored = await this.read();
-    this.#isBroken = !isWhole(restored);
+    this.#isBroken = !hasStartupRules(restored);
     return restored;
   }
 

@@ -12,7 +12,7 @@ export class Rules {
   readonly elements = new Ledger();
   readonly #machine: Pick<Machine, 'nft' | 'tables'>;
   /** The current state; undefined if it is unknown. */
-  #there:
+  #loaded:
     | { readonly text: string; readonly chains: Set<string>; readonly chainsMax: number }
     | undefined;
   #isEmpty: boolean;
@@ -26,12 +26,12 @@ export class Rules {
 
   /** Reports whether the rules are loaded, as far as is known. */
   get isLoaded(): boolean {
-    return this.#there !== undefined;
+    return this.#loaded !== undefined;
   }
 
   /** Reports whether another program has deleted or flushed one of the loaded tables. */
   async isDamaged(): Promise<boolean> {
-    const loaded = this.#there?.text.match(/(?<=^table )\w+/gm);
+    const loaded = this.#loaded?.text.match(/(?<=^table )\w+/gm);
     const found = loaded && (await this.#machine.tables(true));
     return loaded?.some((family) => !found?.includes(family)) ?? false;
   }
@@ -45,7 +45,7 @@ export class Rules {
 
   /** Notes that other programs may have changed the rules, so that the next update replaces them all. */
   invalidate(): void {
-    this.#there = undefined;
+    this.#loaded = undefined;
     this.#isEmpty = false;
   }
 
@@ -54,13 +54,13 @@ export class Rules {
    * to tasks for the first time, because conntrack still delivers the packets of their existing clients to this machine itself.
    */
   async update(shape: Shape): Promise<readonly string[]> {
-    const [there, wasEmpty] = [this.#there, this.#isEmpty];
+    const [previous, wasEmpty] = [this.#loaded, this.#isEmpty];
     const text = loadText(shape);
     this.invalidate();
-    if (there?.text === text && there.chains.size <= there.chainsMax) {
+    if (previous?.text === text && previous.chains.size <= previous.chainsMax) {
       const changes = this.elements.take();
-      if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, there.chains));
-      this.#there = there;
+      if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));
+      this.#loaded = previous;
       return [...changes].flatMap(([name, { was, now }]) => {
         if (was === undefined && name.startsWith(udpPorts)) return name.slice(udpPorts.length);
         const isOpened = now === undefined && name.startsWith(closedUdpPorts);
@@ -74,7 +74,7 @@ export class Rules {
     this.#wereLost ||= found?.length === 0;
     const removal = found === undefined ? '' : removalText(found);
     await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
-    this.#there = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
+    this.#loaded = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
     return [];
   }
 

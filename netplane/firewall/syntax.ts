@@ -7,4 +7,5 @@ export const oneOf = (devices: readonly string[]): string =>
   `{ ${devices.map((name) => `"${name}"`).join(', ')} }`;
 
 /** Returns one line for each protocol, joined by newlines. */
-export const each = (line: (protocol: string) => string): string => protocols.map(line).join('\n');
+export const perProtocol = (line: (protocol: string) => string): string =>
+  protocols.map(line).join('\n');

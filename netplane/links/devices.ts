@@ -116,33 +116,33 @@ export class Devices {
     const { presences, problems, encryption, machine } = this.#options;
     if (presences.size === 0 && !this.#isFirst && !encryption.isInUse) return true;
     // later changes start another run
-    let here = [...presences.values()];
+    let current = [...presences.values()];
     try {
       const isUnverified = this.#isUnverified;
       this.#isUnverified = false;
-      let found = await this.#look(here, isUnverified);
-      const isLess = await this.#removeUnneeded(found);
-      here = here.filter((presence) => presences.get(presence.id) === presence);
+      let found = await this.#inspect(current, isUnverified);
+      const hasRemoved = await this.#removeUnneeded(found);
+      current = current.filter((presence) => presences.get(presence.id) === presence);
       if (found.routing !== undefined)
-        await machine.ip(ruleLines(found.routing.rules, here.length > 0));
+        await machine.ip(ruleLines(found.routing.rules, current.length > 0));
       const unsealed = await encryption.update();
       const before = found.links;
-      const isMore = await this.#makeMissing(here, found, unsealed);
-      const isUsed = here.length > 0 || encryption.isInUse;
+      const hasCreated = await this.#makeMissing(current, found, unsealed);
+      const isUsed = current.length > 0 || encryption.isInUse;
       // the first run is at the join, so that no task waits for the rules that all networks share
-      const needsRules = this.#isFirst || (isUsed && (isMore || isUnverified));
+      const needsRules = this.#isFirst || (isUsed && (hasCreated || isUnverified));
       [found] = await Promise.all([
-        isLess || isMore ? this.#lookAgain() : found,
+        hasRemoved || hasCreated ? this.#reinspect() : found,
         needsRules && this.#acceptPackets(),
       ]);
-      await this.#settle(here, found, before);
+      await this.#recordResult(current, found, before);
       this.#isFirst = false;
       problems.resolve('devices');
     } catch (error) {
       problems.fail('devices', error);
       return false;
     }
-    return here.every(({ device }) => device !== undefined);
+    return current.every(({ device }) => device !== undefined);
   }
 
   /** Adapts the machine's other firewalls. Networks are set up even if that fails. */
@@ -160,7 +160,7 @@ export class Devices {
   }
 
   /** Inspects the machine. The engine is contacted only if necessary: a started container changes only devices. */
-  async #look(here: readonly Presence[], isUnverified: boolean): Promise<ObservedNetworks> {
+  async #inspect(current: readonly Presence[], isUnverified: boolean): Promise<ObservedNetworks> {
     const { machine, names, self } = this.#options;
     const expectsPorts = this.#expectsPorts;
     this.#expectsPorts = false;
@@ -168,9 +168,9 @@ export class Devices {
     this.localBridges = [...links.keys()].filter(isLocalBridge);
     const isSettled = ({ id, table, name }: Presence): boolean =>
       name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
-    const isNew = this.#isFirst || !here.every(isSettled);
+    const isNew = this.#isFirst || !current.every(isSettled);
     const [networks, firewall, routing] = await Promise.all([
-      isNew ? this.#askEngine() : undefined,
+      isNew ? this.#listEngineNetworks() : undefined,
       isNew || isUnverified || expectsPorts ? machine.firewall(this.#opensIpv6) : undefined,
       isNew || isUnverified ? machine.routing() : undefined,
     ]);
@@ -179,8 +179,11 @@ export class Devices {
   }
 
   /** Rereads the devices and the engine's networks after a run has changed them. The run's result depends on nothing else. */
-  async #lookAgain(): Promise<ObservedNetworks> {
-    const [links, networks] = await Promise.all([this.#options.machine.links(), this.#askEngine()]);
+  async #reinspect(): Promise<ObservedNetworks> {
+    const [links, networks] = await Promise.all([
+      this.#options.machine.links(),
+      this.#listEngineNetworks(),
+    ]);
     return { links, networks, firewall: undefined, routing: undefined };
   }
 
@@ -204,7 +207,7 @@ export class Devices {
     }
   }
 
-  async #askEngine(): Promise<ObservedNetworks['networks']> {
+  async #listEngineNetworks(): Promise<ObservedNetworks['networks']> {
     const { networks, problems } = this.#options;
     try {
       const found = await networks.list();
@@ -224,21 +227,21 @@ export class Devices {
     if (networks === undefined) return false;
     const { presences, names, machine, hadNetworks } = this.#options;
     const known = new Set([...presences.keys(), ...networks.map(({ id }) => id)]);
-    const kept: string[] = [];
-    for (const id of known) if (!(await this.#isRemoved(id))) kept.push(id);
-    if (this.#isFirst && !hadNetworks) return kept.length < known.size;
-    const devices = new Set(kept.flatMap((id) => [names.bridge(id), names.vxlan(id)]));
+    const remaining: string[] = [];
+    for (const id of known) if (!(await this.#removeIfUnneeded(id))) remaining.push(id);
+    if (this.#isFirst && !hadNetworks) return remaining.length < known.size;
+    const devices = new Set(remaining.flatMap((id) => [names.bridge(id), names.vxlan(id)]));
     const strays = [...links.keys()].filter((name) => names.isVxlan(name) && !devices.has(name));
     if (strays.length > 0) await machine.ip(strays.map((name) => `link del dev ${name}`));
     for (const opening of firewall === undefined ? [] : openingsIn(firewall)) {
       const bridge = bridgeOf(opening);
       if (names.isBridge(bridge) && !devices.has(bridge)) await machine.close(opening);
     }
-    return kept.length < known.size || strays.length > 0;
+    return remaining.length < known.size || strays.length > 0;
   }
 
   /** Has the engine remove a network if it is unneeded and has no containers. Resolves with whether it was removed. */
-  async #isRemoved(id: string): Promise<boolean> {
+  async #removeIfUnneeded(id: string): Promise<boolean> {
     const { presences, self, networks, dns, problems, onGone } = this.#options;
     const presence = presences.get(id);
     if (presence !== undefined) {
@@ -267,12 +270,12 @@ export class Devices {
    * @param unsealed why encrypted networks are not possible
    */
   async #makeMissing(
-    here: readonly Presence[],
+    current: readonly Presence[],
     found: ObservedNetworks,
     unsealed: string | undefined,
   ): Promise<boolean> {
     const { machine } = this.#options;
-    const overlays = this.#overlays(here, found);
+    const overlays = this.#overlays(current, found);
     // Resize first, because it takes long with many containers, and traffic pauses while devices are replaced.
     await this.#resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
     let isDone = false;
@@ -286,7 +289,7 @@ export class Devices {
       if (steps.length === 0) continue;
       try {
         await machine.filterBridges();
-        for (const step of steps) await this.#do(step);
+        for (const step of steps) await this.#applyStep(step);
       } catch (error) {
         // the remaining steps must be planned again
         this.#isUnverified = true;
@@ -304,7 +307,7 @@ export class Devices {
     if (!this.hasWrongMtus) problems.resolve('MTU');
   }
 
-  async #do(step: OverlayStep): Promise<void> {
+  async #applyStep(step: OverlayStep): Promise<void> {
     const { machine, networks } = this.#options;
     switch (step.do) {
       case 'create':
@@ -342,13 +345,13 @@ export class Devices {
   }
 
   /** Records a run's result in each presence, reports its problems, and starts its name server. */
-  async #settle(
-    here: readonly Presence[],
+  async #recordResult(
+    current: readonly Presence[],
     found: ObservedNetworks,
     before: ObservedNetworks['links'],
   ): Promise<void> {
     const { problems } = this.#options;
-    for (const [presence, overlay] of this.#overlays(here, found)) {
+    for (const [presence, overlay] of this.#overlays(current, found)) {
       const { id, bridge, vxlan, gateway, local = '' } = overlay;
       const device = found.links.get(vxlan);
       const isHere = presence.problem === undefined && device?.bridge === bridge;
@@ -366,7 +369,7 @@ export class Devices {
       if (presence.problem) problems.fail(id, presence.problem);
       else problems.resolve(id);
       this.#noteTunnel(presence);
-      if (isHere) await this.#answerNames(presence, gateway);
+      if (isHere) await this.#startDns(presence, gateway);
     }
   }
 
@@ -382,7 +385,7 @@ export class Devices {
   }
 
   /** Starts the name server at the gateway. Containers also run without it. */
-  async #answerNames(presence: Presence, gateway: string): Promise<void> {
+  async #startDns(presence: Presence, gateway: string): Promise<void> {
     const { dns, problems } = this.#options;
     if (presence.dns === gateway) return;
     try {
@@ -397,11 +400,11 @@ export class Devices {
   }
 
   #overlays(
-    here: readonly Presence[],
+    current: readonly Presence[],
     { links }: ObservedNetworks,
   ): readonly (readonly [Presence, LocalOverlay])[] {
     const { self, names, machine } = this.#options;
-    return here.flatMap((presence) => {
+    return current.flatMap((presence) => {
       const { table } = presence;
       const { network } = table;
       if (network === undefined) return [];

@@ -93,29 +93,29 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   const { links, networks, firewall, routing } = found;
   const network = networks?.find(({ id }) => id === wanted.id);
   const bridge = links.get(wanted.bridge);
-  const isThere = bridge !== undefined && (networks === undefined || isSame(network, wanted));
-  if (!isThere && networks === undefined) return [];
+  const exists = bridge !== undefined && (networks === undefined || isSame(network, wanted));
+  if (!exists && networks === undefined) return [];
   const steps: OverlayStep[] = [];
-  if (!isThere) {
+  if (!exists) {
     if (network !== undefined) steps.push({ do: 'remove', network });
     steps.push({ do: 'create', network: wanted });
   }
   // before the bridge gets its address, which shows that this step is done
-  if (wanted.isIngress && !(isThere && bridge.mac === wanted.mac))
+  if (wanted.isIngress && !(exists && bridge.mac === wanted.mac))
     steps.push({ do: 'loopback', bridge: wanted.bridge });
-  if (!(isThere && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
-  if (isThere && engineAddresses(wanted, bridge).length > 0)
+  if (!(exists && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
+  if (exists && engineAddresses(wanted, bridge).length > 0)
     steps.push({ do: 'adopt', subnet: wanted.subnet });
-  const own = isThere ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? []) : [];
+  const own = exists ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? []) : [];
   const lines = [
     ...own.flatMap((device) => linkLines(device, wanted.mtu)),
-    ...bridgeLines(wanted, isThere ? bridge : undefined),
-    ...routeLines(wanted, isThere ? bridge : undefined, routing),
-    ...vxlanLines(wanted, links.get(wanted.vxlan), isThere),
-    ...(isThere ? ipv6Lines(wanted, bridge) : []),
+    ...bridgeLines(wanted, exists ? bridge : undefined),
+    ...routeLines(wanted, exists ? bridge : undefined, routing),
+    ...vxlanLines(wanted, links.get(wanted.vxlan), exists),
+    ...(exists ? ipv6Lines(wanted, bridge) : []),
   ];
   if (lines.length > 0) steps.push({ do: 'ip', lines });
-  const ports = isThere ? portLines(wanted, links) : [];
+  const ports = exists ? portLines(wanted, links) : [];
   if (ports.length > 0) steps.push({ do: 'ports', lines: ports });
   const openings: readonly Opening[] = [
     `names ${wanted.bridge}`,
@@ -209,15 +209,15 @@ function ipv6Lines({ ipv6, bridge }: LocalOverlay, found: NetworkDevice): readon
 function vxlanLines(
   wanted: LocalOverlay,
   found: NetworkDevice | undefined,
-  isThere: boolean,
+  exists: boolean,
 ): readonly string[] {
   const { vxlan: device, bridge, vni, port, local, mtu } = wanted;
   const from = local === undefined ? '' : ` local ${local}`;
   const before = found?.vxlan?.local;
   // a device cannot change between IPv4 and IPv6
   const isOfFamily = before === undefined || isIPv6(before) === isIPv6(local ?? '');
-  const isRight = found?.vxlan?.vni === vni && found.vxlan.port === port && isOfFamily;
-  if (isRight && isThere && found.bridge === bridge)
+  const isCorrect = found?.vxlan?.vni === vni && found.vxlan.port === port && isOfFamily;
+  if (isCorrect && exists && found.bridge === bridge)
     return from === '' || local === '::' || before === local
       ? []
       : [`link set dev ${device} type vxlan id ${vni}${from}`];

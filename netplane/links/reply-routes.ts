@@ -114,11 +114,13 @@ export class ReplyRoutes {
     });
     const ingress = places.find(({ network }) => network.isIngress);
     if (ingress === undefined || ingress.network.overlay.ipv6) return undefined;
-    const hasRival =
+    const mayHaveOtherDefault =
       localNetworks(task).length > 0 ||
       places.some(({ network }) => network.overlay.ipv6 && !network.isInternal);
     const { table, address } = ingress;
-    const gateway = hasRival ? gatewayOf(table, self, subnetWith(table, address)) : undefined;
+    const gateway = mayHaveOtherDefault
+      ? gatewayOf(table, self, subnetWith(table, address))
+      : undefined;
     return gateway === undefined ? undefined : { address, gateway };
   }
 }

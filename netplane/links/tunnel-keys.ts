@@ -42,7 +42,7 @@ export class TunnelKeys {
   }
 
   /** Returns the public key to announce, generating the next key if a renewal is due. Returns undefined without WireGuard. */
-  async newest(): Promise<string | undefined> {
+  async publicKeyToAnnounce(): Promise<string | undefined> {
     if (!(await this.#hasWireguard())) return undefined;
     let keys = this.#load();
     if (keys.next === undefined && Date.now() >= keys.renewAt) {
@@ -64,7 +64,7 @@ export class TunnelKeys {
   }
 
   /** Returns the key pair to use, given the public key that other nodes expect. It switches to the next key once they expect that. */
-  async knownAs(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
+  async keysFor(publicKey: string | undefined): Promise<WireguardKeys | undefined> {
     if (!(await this.#hasWireguard())) return undefined;
     const { used, next, renewAt } = this.#load();
     if (next === undefined || keysOf(next).publicKey !== publicKey) return keysOf(used);

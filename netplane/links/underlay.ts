@@ -4,8 +4,8 @@ import { addressText, parseAddress } from '../../domain/common/address.ts';
 
 /** Returns a node's address as the kernel writes it, or undefined if overlay packets cannot go to it, such as a multicast address. */
 export function underlayAddress(addr: string): string | undefined {
-  const isOne = addr.includes(':')
+  const isUnicast = addr.includes(':')
     ? !/^(::|0|fe[89ab]|ff)/i.test(addr)
     : !/^(0|22[4-9]|2[3-5]\d)/.test(addr);
-  return isOne && parseAddress(addr) !== undefined ? addressText(addr) : undefined;
+  return isUnicast && parseAddress(addr) !== undefined ? addressText(addr) : undefined;
 }

@@ -95,7 +95,7 @@ export class Tunnel {
     const probe = new Tunnel({ ...this.#options, device, port: 0 });
     probe.#privateKey = newWireguardKeys().privateKey;
     const obstacle = await probe
-      .#make()
+      .#createDevice()
       .then(() => probe.#configure([]))
       .then(() => undefined, errorText);
     await this.#options.run(['ip', 'link', 'delete', 'dev', device]).catch(() => undefined);
@@ -115,7 +115,7 @@ export class Tunnel {
   async open({ privateKey }: WireguardKeys, address: string): Promise<void> {
     const { device, run } = this.#options;
     const shown = await this.#show();
-    if (shown === undefined) await this.#make();
+    if (shown === undefined) await this.#createDevice();
     this.#privateKey = privateKey;
     // a new ingress network numbers the nodes again, so an earlier address may now be a peer's
     const earlier = (shown?.match(/(?<= inet )\S+/g) ?? []).filter(
@@ -167,7 +167,7 @@ export class Tunnel {
     );
   }
 
-  async #make(): Promise<void> {
+  async #createDevice(): Promise<void> {
     const { device, run } = this.#options;
     try {
       await run(['ip', 'link', 'add', 'dev', device, 'type', 'wireguard']);

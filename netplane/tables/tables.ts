@@ -67,7 +67,7 @@ export class Table {
     return this.#rows[kind].size;
   }
 
-  isWithout(kind: TableRow['kind']): boolean {
+  hasNo(kind: TableRow['kind']): boolean {
     return this.count(kind) === 0;
   }
 
@@ -83,11 +83,11 @@ export class Table {
 
   apply({ isWhole, put, remove }: TableChange): Touched {
     const touched: Touching = { keys: new Set(), dead: new Set(), leaving: new Set() };
-    const kept = new Set(put.map(rowKey));
+    const putKeys = new Set(put.map(rowKey));
     const gone = isWhole
       ? this.whole()
           .put.map(rowKey)
-          .filter((key) => !kept.has(key))
+          .filter((key) => !putKeys.has(key))
       : remove;
     for (const key of gone) {
       const [kind, id] = key.split('/') as [TableRow['kind'], string];
@@ -133,10 +133,10 @@ export class Table {
     }
   }
 
-  #index({ id, serviceId, nodeId }: TaskRow, isThere: boolean): void {
+  #index({ id, serviceId, nodeId }: TaskRow, exists: boolean): void {
     for (const owner of [`service/${serviceId}`, `node/${nodeId}`]) {
       const ids = this.#tasks.get(owner) ?? new Set();
-      if (isThere) ids.add(id);
+      if (exists) ids.add(id);
       else ids.delete(id);
       if (ids.size > 0) this.#tasks.set(owner, ids);
       else this.#tasks.delete(owner);

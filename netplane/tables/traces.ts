@@ -96,7 +96,11 @@ export function remoteOf({ addr, mesh }: NodeRow, isEncrypted = false): string |
 }
 
 /** Returns the elements that let one subnet use the virtual IPs of another, and that route packets between different subnets. */
-function between(family: 'ip' | 'ip6', from: string | undefined, to: string | undefined): Entries {
+function subnetPairElements(
+  family: 'ip' | 'ip6',
+  from: string | undefined,
+  to: string | undefined,
+): Entries {
   if (from === undefined || to === undefined) return [];
   const within = [`${family} within ${from} . ${to}`, ''] as const;
   return from === to ? [within] : [within, [`${family} across ${from} . ${to}`, '']];
@@ -114,8 +118,8 @@ const ofNetwork = (
     ...(isProxied ? [[`ip proxied ${overlay.subnet}`, ''] as const] : []),
     ...(whole.isIngress ? [overlay] : subnetsOf(whole.overlay)).flatMap(
       (other): Entries => [
-        ...between('ip', overlay.subnet, other.subnet),
-        ...between('ip6', overlay.ipv6?.subnet, other.ipv6?.subnet),
+        ...subnetPairElements('ip', overlay.subnet, other.subnet),
+        ...subnetPairElements('ip6', overlay.ipv6?.subnet, other.ipv6?.subnet),
       ],
     ),
     ...(gateway === undefined ? [] : [[`ip gateways ${gateway}`, ''] as const]),
@@ -137,7 +141,7 @@ function ofNode(node: NodeRow, network: NetworkRow): Traces {
   if (mesh?.address === undefined || !isIngress) return { peers: [], elements: carrier };
   const mac = macOf(mesh.address);
   const mark = markOf(mesh.index);
-  const addresses = bothOf(network, mesh.address);
+  const addresses = dualStackAddresses(network, mesh.address);
   return {
     peers: peer(addresses, node, isEncrypted),
     elements: [
@@ -161,13 +165,13 @@ const markOf = (index: number): string =>
   `0x${(Number(markBits.value) + index).toString(16).padStart(8, '0')}`;
 
 /** Returns an IPv4 address and, if the network has IPv6, its IPv6 counterpart. */
-function bothOf({ overlay }: NetworkRow, address: string): readonly string[] {
+function dualStackAddresses({ overlay }: NetworkRow, address: string): readonly string[] {
   const ipv6 = ipv6Of(overlay, address);
   return ipv6 === undefined ? [address] : [address, ipv6];
 }
 
 const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow): Traces => ({
-  peers: peer(bothOf(network, address), table.get('node', nodeId), network.isEncrypted),
+  peers: peer(dualStackAddresses(network, address), table.get('node', nodeId), network.isEncrypted),
   elements: [],
 });
 
@@ -178,7 +182,7 @@ const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow)
  * container is its own service: `docker network connect` gives it a MAC that cannot be chosen (moby#48192).
  */
 function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): Traces {
-  const elements = bothOf(network, own).flatMap((address): Entries => {
+  const elements = dualStackAddresses(network, own).flatMap((address): Entries => {
     const isIpv4 = address === own;
     const toItself = [`${isIpv4 ? 'ip' : 'ip6'} hairpin ${address} . ${address}`, ''] as const;
     const routed = `bridge ${isIpv4 ? 'routed' : 'routed_ipv6'} ${address}`;
@@ -210,7 +214,7 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): Trac
   const { overlay } = network;
   const { overlay: whole } = table.network ?? network;
   const backends = backendsOf(table, service);
-  const elements = bothOf(network, virtualIp).flatMap((address): Entries => {
+  const elements = dualStackAddresses(network, virtualIp).flatMap((address): Entries => {
     const family = address === virtualIp ? 'ip' : 'ip6';
     if (backends.length === 0) {
       const idle = [`${family} idle ${address}`, ''] as const;
@@ -218,11 +222,11 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): Trac
       return service.holdsClients === true ? [idle, held] : [idle];
     }
     const own = family === 'ip' ? backends : backends.flatMap((one) => ipv6Of(whole, one) ?? []);
-    return spread('vip', address, own, { ...anywhere, family }, service.isCounted);
+    return balanceElements('vip', address, own, { ...anywhere, family }, service.isCounted);
   });
   const mac = macOf(overlay.gateway);
   return {
-    peers: bothOf(network, virtualIp).map((address) => [`neigh ${address}`, mac]),
+    peers: dualStackAddresses(network, virtualIp).map((address) => [`neigh ${address}`, mac]),
     elements,
   };
 }
@@ -238,7 +242,7 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
     const leadTo = (addresses: readonly string[], family: string): Entries => {
       const targets = addresses.map((address) => `${address} . ${TargetPort}`);
       const port = String(PublishedPort);
-      return spread(Protocol, port, targets, { ...place, family }, service.isCounted);
+      return balanceElements(Protocol, port, targets, { ...place, family }, service.isCounted);
     };
     const hidden = [`ip ${Protocol}_hidden ${PublishedPort}`, ''] as const;
     return [
@@ -252,7 +256,9 @@ function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, sel
 
 /** Returns the ports at which the service's tasks accept connections on the ingress network: from anyone, or only from nodes. */
 function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entries {
-  const addresses = table.tasksOf(service).flatMap(({ address }) => bothOf(network, address));
+  const addresses = table
+    .tasksOf(service)
+    .flatMap(({ address }) => dualStackAddresses(network, address));
   const elements = publishedPortsOf(service).flatMap(({ Protocol, TargetPort, bind }) => {
     const set = bind === undefined ? 'targets' : 'bound_targets';
     return addresses.map((address) => member(set, address, Protocol, String(TargetPort)));
@@ -297,7 +303,7 @@ const backendsOf = (table: Table, service: ServiceRow): readonly string[] =>
   table.tasksOf(service).flatMap(({ isServing, address }) => (isServing ? [address] : []));
 
 /** Returns the elements that balance a target over its backends. The chain for their number selects one for each connection. */
-const spread = (
+const balanceElements = (
   kind: string,
   target: string,
   backends: readonly string[],

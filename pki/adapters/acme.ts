@@ -75,7 +75,7 @@ export function newAccount(): AcmeAccount {
 }
 
 /** Creates the account, or updates its contact. */
-async function registered(settings: AcmeSettings & AcmeAccount): Promise<acme.Client> {
+async function registeredClient(settings: AcmeSettings & AcmeAccount): Promise<acme.Client> {
   const { Email, Directory, Roots, keyPem } = settings;
   acme.axios.defaults.httpsAgent = Roots ? new Agent({ ca: Roots }) : undefined;
   const client = new acme.Client({
@@ -90,7 +90,7 @@ async function registered(settings: AcmeSettings & AcmeAccount): Promise<acme.Cl
 }
 
 export const register = (settings: AcmeSettings & AcmeAccount): Promise<Registration> =>
-  registered(settings).then(
+  registeredClient(settings).then(
     () => ({ state: 'valid' }),
     (error: unknown) => explainRegistration(problemOf(error)),
   );
@@ -102,7 +102,7 @@ export async function order(
   steps: OrderSteps,
 ): Promise<OrderResult> {
   try {
-    const client = await registered(settings);
+    const client = await registeredClient(settings);
     const placed = await client.createOrder({ identifiers: [{ type: 'dns', value: host }] });
     await authorize(client, placed, steps);
     const [key, request] = await acme.crypto.createCsr({ altNames: [host] }, newKeyPem());

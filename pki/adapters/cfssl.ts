@@ -13,7 +13,7 @@ export interface CfsslOptions {
   readonly identity: () => { readonly certificatePem: string; readonly keyPem: string };
   /** The timeout of one whole exchange. */
   readonly timeoutMs: number;
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 /** Returns a factory of clients that trust only the roots they are given, not the system's, and that accept only https URLs. */
@@ -50,31 +50,31 @@ const failed = (why: string, cause?: unknown): PkiError =>
 
 /** Posts JSON and returns the response's body. Redirects are not followed, because the user has not configured their targets. */
 async function post(url: URL, body: string, exchange: Exchange): Promise<string> {
-  const { timeoutMs, answerBytesMax, ...tls } = exchange;
+  const { timeoutMs, responseBytesMax, ...tls } = exchange;
   const signal = AbortSignal.timeout(timeoutMs);
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
   // without an agent every exchange has a new connection, with the current certificate
   const sent = { ...tls, method: 'POST', headers, signal, agent: false as const };
   return new Promise((resolve, reject) => {
     const fail = (error: unknown): void => reject(failed(errorText(error), error));
-    const outgoing = request(url, sent, (answer) => {
-      readAnswer(answer, answerBytesMax).then(resolve, fail);
+    const outgoing = request(url, sent, (response) => {
+      readResponse(response, responseBytesMax).then(resolve, fail);
     });
     outgoing.on('error', fail);
     outgoing.end(body);
   });
 }
 
-async function readAnswer(answer: IncomingMessage, bytesMax: number): Promise<string> {
-  if (answer.statusCode !== 200) {
-    answer.destroy();
-    throw new Error(`unexpected status code ${answer.statusCode}`);
+async function readResponse(response: IncomingMessage, bytesMax: number): Promise<string> {
+  if (response.statusCode !== 200) {
+    response.destroy();
+    throw new Error(`unexpected status code ${response.statusCode}`);
   }
-  return (await readAtMost(answer, bytesMax, new Error('answer too long'))).toString('utf8');
+  return (await readAtMost(response, bytesMax, new Error('answer too long'))).toString('utf8');
 }
 
 async function reach(url: URL, exchange: Exchange): Promise<void> {
-  const { timeoutMs, answerBytesMax: _, ...tls } = exchange;
+  const { timeoutMs, responseBytesMax: _, ...tls } = exchange;
   const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
   const port = url.port === '' ? 443 : Number(url.port);
   const servername = isIP(host) === 0 ? { servername: host } : {};

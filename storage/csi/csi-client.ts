@@ -22,7 +22,7 @@ export interface CsiPlugin {
 
 export function connectCsi(socketPath: string): CsiPlugin {
   const client = new Client(`unix:${socketPath}`, credentials.createInsecure(), {
-    'grpc.max_receive_message_length': limits.pluginAnswerBytesMax,
+    'grpc.max_receive_message_length': limits.pluginResponseBytesMax,
   });
   return {
     call: <T>(service: CsiService, name: string, request: object, scope: AbortSignal) =>
@@ -34,10 +34,10 @@ export function connectCsi(socketPath: string): CsiPlugin {
           method.requestSerialize,
           method.responseDeserialize,
           request,
-          (error, answer) => {
+          (error, response) => {
             scope.removeEventListener('abort', cancel);
             if (error !== null) reject(new Error(error.details || error.message));
-            else resolve((answer ?? {}) as T);
+            else resolve((response ?? {}) as T);
           },
         );
         const cancel = (): void => call.cancel();

@@ -67,13 +67,13 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       const targetPath = join(places.published, id);
       const request = { ...shared, stagingTargetPath, targetPath };
       await csi.call('Node', 'NodePublishVolume', request, scope);
-      return onMachine(plugin, targetPath, await engineRootDir(engine, scope));
+      return hostPathOf(plugin, targetPath, await engineRootDir(engine, scope));
     });
   const unmount = (volume: MountedVolume, scope: AbortSignal): Promise<void> =>
     call(volume, scope, async (csi, plugin) => {
       const { id, volumeId } = volume;
       const targetPath = join(places.published, id);
-      const path = onMachine(plugin, targetPath, await engineRootDir(engine, scope));
+      const path = hostPathOf(plugin, targetPath, await engineRootDir(engine, scope));
       // after an outage of the node, a task that was given up may still run
       if (await isMounted(engine, path, scope)) throw new Error('a container still uses it');
       await csi.call('Node', 'NodeUnpublishVolume', { volumeId, targetPath }, scope);
@@ -143,7 +143,7 @@ async function isMounted(
 }
 
 /** Translates a path in the plugin's root file system to a host path, through the propagated mount if that contains it. */
-function onMachine({ Id, Config }: ManagedPlugin, path: string, root: string): string {
+function hostPathOf({ Id, Config }: ManagedPlugin, path: string, root: string): string {
   const { PropagatedMount: shared = '' } = Config;
   const own = join(root, 'plugins', Id);
   return shared !== '' && path.startsWith(shared)

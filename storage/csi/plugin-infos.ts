@@ -30,15 +30,15 @@ export function pluginInfos(
   /** Each plugin's last description of this node, by plugin ID. */
   const known = new Map<string, NodeCsiInfo>();
   /** Updates `known` for one plugin. It never rejects and waits only briefly, because the node's session needs the description. */
-  const learn = async (plugin: ManagedPlugin): Promise<void> => {
-    const asked = infoOf(plugin, dirs, timeoutSignal(limits.volumeStepMs)).then(
+  const refresh = async (plugin: ManagedPlugin): Promise<void> => {
+    const query = infoOf(plugin, dirs, timeoutSignal(limits.volumeStepMs)).then(
       (info) => {
         known.set(plugin.Id, info);
       },
       (error: unknown) =>
         report('csi_plugins_not_known', { plugin: plugin.Name, error: errorText(error) }),
     );
-    await within(timeoutSignal(limits.csiInfoMs), asked).catch(() => undefined);
+    await within(timeoutSignal(limits.csiInfoMs), query).catch(() => undefined);
   };
   return async (scope) => {
     try {
@@ -48,7 +48,7 @@ export function pluginInfos(
         ({ Enabled, Config }) =>
           Enabled && Config.Interface.Types?.includes('docker.csinode/1.0') === true,
       );
-      await Promise.all(found.map((plugin) => learn(plugin)));
+      await Promise.all(found.map((plugin) => refresh(plugin)));
       return found.flatMap(({ Id }) => known.get(Id) ?? []);
     } catch (error) {
       report('csi_plugins_not_known', { error: errorText(error) });

@@ -1,5 +1,5 @@
 import type { EngineClient } from '../../engine/engine-client.ts';
-import type { VolumeAsk, VolumeControllers } from '../../actors/manager/ports.ts';
+import type { VolumeRequest, VolumeControllers } from '../../actors/manager/ports.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import type { Topology } from '../../domain/model/csi.ts';
 import type { VolumeSpec } from '../../domain/model/volume.ts';
@@ -14,15 +14,19 @@ export const volumeControllers = (
   engine: () => Pick<EngineClient, 'json'>,
   dirs?: PluginDirs,
 ): VolumeControllers => ({
-  async run(step, ask, scope) {
-    const driver = ask.volume.spec.Driver.Name;
+  async run(step, volumeRequest, scope) {
+    const driver = volumeRequest.volume.spec.Driver.Name;
     const { socketPath } = await findPlugin(engine(), driver, 'csicontroller', scope, dirs);
     if (typeof socketPath !== 'string') throw new Error(`plugin ${driver} has no socket`);
-    return withCsi(socketPath, scope, (plugin) => steps[step](plugin, ask, scope));
+    return withCsi(socketPath, scope, (plugin) => steps[step](plugin, volumeRequest, scope));
   },
 });
 
-type Step = (plugin: CsiPlugin, ask: VolumeAsk, scope: AbortSignal) => Promise<StepResult>;
+type Step = (
+  plugin: CsiPlugin,
+  volumeRequest: VolumeRequest,
+  scope: AbortSignal,
+) => Promise<StepResult>;
 
 interface CsiVolume {
   readonly volumeId?: string;
@@ -87,25 +91,25 @@ const isPublisher = async (plugin: CsiPlugin, scope: AbortSignal): Promise<boole
   (await isController(plugin, scope)) &&
   isCapable(plugin, ['Controller', 'ControllerGetCapabilities'], publishesVolumes, scope);
 
-const idOf = ({ volume }: VolumeAsk): string => volume.info?.VolumeID ?? '';
+const idOf = ({ volume }: VolumeRequest): string => volume.info?.VolumeID ?? '';
 
 const steps: Readonly<Record<Parameters<VolumeControllers['run']>[0], Step>> = {
   create,
-  async remove(plugin, ask, scope) {
-    if (ask.volume.info === undefined || !(await isController(plugin, scope))) return {};
-    const request = { volumeId: idOf(ask), secrets: ask.secrets };
+  async remove(plugin, volumeRequest, scope) {
+    if (volumeRequest.volume.info === undefined || !(await isController(plugin, scope))) return {};
+    const request = { volumeId: idOf(volumeRequest), secrets: volumeRequest.secrets };
     await plugin.call('Controller', 'DeleteVolume', request, scope);
     return {};
   },
-  async publish(plugin, ask, scope) {
+  async publish(plugin, volumeRequest, scope) {
     if (!(await isPublisher(plugin, scope))) return {};
-    const { volume, secrets, node } = ask;
+    const { volume, secrets, node } = volumeRequest;
     if (node === '') throw new Error('the node has no plugin of this driver');
     const { publishContext } = await plugin.call<{ readonly publishContext?: Labels }>(
       'Controller',
       'ControllerPublishVolume',
       {
-        volumeId: idOf(ask),
+        volumeId: idOf(volumeRequest),
         nodeId: node,
         volumeCapability: capabilityOf(volume.spec.AccessMode),
         volumeContext: volume.info?.VolumeContext ?? {},
@@ -115,12 +119,16 @@ const steps: Readonly<Record<Parameters<VolumeControllers['run']>[0], Step>> = {
     );
     return publishContext === undefined ? {} : { context: publishContext };
   },
-  async unpublish(plugin, ask, scope) {
+  async unpublish(plugin, volumeRequest, scope) {
     if (!(await isPublisher(plugin, scope))) return {};
     // without a node, CSI means all nodes
-    if (ask.node === '' && ask.volume.publications.length > 1)
+    if (volumeRequest.node === '' && volumeRequest.volume.publications.length > 1)
       throw new Error('the node had no plugin of this driver');
-    const request = { volumeId: idOf(ask), nodeId: ask.node, secrets: ask.secrets };
+    const request = {
+      volumeId: idOf(volumeRequest),
+      nodeId: volumeRequest.node,
+      secrets: volumeRequest.secrets,
+    };
     await plugin.call('Controller', 'ControllerUnpublishVolume', request, scope);
     return {};
   },

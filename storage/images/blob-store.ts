@@ -3,11 +3,11 @@ import { open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
 import { limits } from '../../domain/common/limits.ts';
-import type { DiskSpace } from '../../domain/common/disk-room.ts';
+import type { DiskSpace } from '../../domain/common/disk-space.ts';
 import { spaceOf } from '../disk-space.ts';
 import { Blob } from './blob.ts';
 
-interface Kept {
+interface StoredBlob {
   readonly blob: Blob;
   /** Resolves when its file exists. */
   readonly made: Promise<void>;
@@ -19,7 +19,7 @@ interface Kept {
 /** Stores the image blobs that are transferred between nodes. They stay cached for a while for further nodes. */
 export class BlobStore {
   readonly #dir: string;
-  readonly #blobs = new Map<string, Kept>();
+  readonly #blobs = new Map<string, StoredBlob>();
   /** Blobs that have passed the check for free space. Their files are sparse until they are filled. */
   readonly #reserved = new WeakSet<Blob>();
   readonly #space: (path: string) => Promise<DiskSpace>;
@@ -32,9 +32,9 @@ export class BlobStore {
   }
 
   get(digest: string): Blob | undefined {
-    const kept = this.#blobs.get(digest);
-    if (kept !== undefined) kept.usedAt = performance.now();
-    return kept?.blob;
+    const entry = this.#blobs.get(digest);
+    if (entry !== undefined) entry.usedAt = performance.now();
+    return entry?.blob;
   }
 
   /**
@@ -87,10 +87,10 @@ export class BlobStore {
   }
 
   release({ digest }: Blob): void {
-    const kept = this.#blobs.get(digest);
-    if (kept === undefined) return;
-    kept.users -= 1;
-    kept.usedAt = performance.now();
+    const entry = this.#blobs.get(digest);
+    if (entry === undefined) return;
+    entry.users -= 1;
+    entry.usedAt = performance.now();
   }
 
   /** Reserves disk space for the blob, evicting unused blobs if needed. Rejects with an `EngineError` if there is not enough. */
@@ -106,7 +106,7 @@ export class BlobStore {
   }
 
   /** Removes blobs that were not used for this time. */
-  async sweep(unusedMs: number = limits.imageKeptMs): Promise<void> {
+  async sweep(unusedMs: number = limits.imageRetentionMs): Promise<void> {
     const now = performance.now();
     for (const [digest, { blob, usedAt, users }] of this.#blobs) {
       if (users > 0 || now - usedAt < unusedMs) continue;

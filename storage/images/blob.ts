@@ -116,7 +116,7 @@ export class Blob {
 
   /** Hashes what has arrived so far, so that there is little to do when the rest is here. */
   hash(): Promise<void> {
-    this.#hashing ??= this.#hashOn().finally(() => {
+    this.#hashing ??= this.#hashNewPieces().finally(() => {
       this.#hashing = undefined;
     });
     return this.#hashing;
@@ -130,7 +130,7 @@ export class Blob {
     return this.isVerified;
   }
 
-  async #hashOn(): Promise<void> {
+  async #hashNewPieces(): Promise<void> {
     const hash = this.#hash;
     const gap = this.#pieces.findIndex((state) => state !== here);
     const end = gap === -1 ? this.size : gap * this.pieceBytes;

@@ -1,6 +1,6 @@
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
-import type { CleanupAsk, ImageList } from '../../bus/image-bodies.ts';
+import type { CleanupRequest, ImageList } from '../../bus/image-bodies.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import {
   type BuildPeriod,
@@ -152,7 +152,7 @@ export class ImageCleanup {
   }
 
   /** Lists the removable images, oldest first, with the space that each removal frees. Only an image's last tag frees any. */
-  async removable(keep: CleanupAsk['keep']): Promise<ImageList['images']> {
+  async removable(keep: CleanupRequest['keep']): Promise<ImageList['images']> {
     const before = this.#records.read();
     if (before.length === 0) return [];
     const remaining = await this.#allImages();
@@ -177,7 +177,7 @@ export class ImageCleanup {
   }
 
   /** Removes a name that `removable` has listed, and with the last tag the image and its build steps. Rejects if the engine refuses. */
-  async remove(name: string, keep: CleanupAsk['keep']): Promise<void> {
+  async remove(name: string, keep: CleanupRequest['keep']): Promise<void> {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
@@ -196,7 +196,7 @@ export class ImageCleanup {
   }
 
   /** Removes the unused build steps of a removed image, and updates the records. */
-  async #removeSteps(image: InspectedImage, keep: CleanupAsk['keep']): Promise<void> {
+  async #removeSteps(image: InspectedImage, keep: CleanupRequest['keep']): Promise<void> {
     const records = this.#records.read();
     const removedIds = [image.Id];
     let parentId = image.Parent ?? '';
@@ -221,7 +221,7 @@ export class ImageCleanup {
   }
 
   /** Removes one image if disk usage has reached the cleanup threshold. Resolves with its ID, if any. After an error it removes nothing. */
-  async removeOne({ cleanup: percent, keep }: CleanupAsk): Promise<readonly string[]> {
+  async removeOne({ cleanup: percent, keep }: CleanupRequest): Promise<readonly string[]> {
     try {
       const { free, size } = await spaceOf((await engineDirs(this.#engine)).images);
       if (100 * (1 - free / size) < percent) return [];
@@ -242,7 +242,7 @@ export class ImageCleanup {
   }
 
   /** Resolves with a test of whether a container, a service or a release uses an image. */
-  async #usageTest(keep: CleanupAsk['keep']): Promise<UsageTest> {
+  async #usageTest(keep: CleanupRequest['keep']): Promise<UsageTest> {
     const containers = await listContainers(this.#engine, { all: true });
     const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
     const isReferred = referredToBy(keep.references);

@@ -34,7 +34,7 @@ export interface EngineRegistry {
 export async function serveEngine(content: RegistryContent): Promise<EngineRegistry> {
   const name = randomBytes(16).toString('hex');
   const server = createServer((req, res) => {
-    answer(name, content, req, res).catch((error: unknown) => {
+    respond(name, content, req, res).catch((error: unknown) => {
       content.onFailure(errorText(error));
       res.destroy();
     });
@@ -52,7 +52,7 @@ export async function serveEngine(content: RegistryContent): Promise<EngineRegis
   };
 }
 
-async function answer(
+async function respond(
   name: string,
   content: RegistryContent,
   req: IncomingMessage,

@@ -70,7 +70,7 @@ export class ImageFetch implements SharedImage {
       await this.#peers.search();
       background(this.#peers.follow(scope), this.#ports.report, 'image_not_sought');
       const root = await this.#peers.first((peer) => this.#rootOf(peer), this.#scope);
-      await this.#keep(root);
+      await this.#storeManifest(root);
       this.#root = root;
       const pulled = await this.#pull(root.digest);
       await this.#complete(pulled, root).catch((error: unknown) =>
@@ -125,7 +125,7 @@ export class ImageFetch implements SharedImage {
     return manifest;
   }
 
-  async #keep(manifest: Manifest): Promise<void> {
+  async #storeManifest(manifest: Manifest): Promise<void> {
     const { digest, bytes, config, layers, manifests } = manifest;
     await this.#ports.store.put(digest, bytes);
     this.#sizes.set(digest, bytes.length);
@@ -142,12 +142,12 @@ export class ImageFetch implements SharedImage {
     );
     if (known !== undefined || !isListed) return known;
     const manifest = await this.#peers.first(async (peer) => {
-      const bytes = await peer.small(digest, limits.imageManifestBytesMax, this.#scope);
+      const bytes = await peer.fetchSmallBlob(digest, limits.imageManifestBytesMax, this.#scope);
       const read = digestOf(bytes) === digest ? manifestFrom(bytes) : undefined;
       if (read === undefined) throw new Error('it sent another manifest');
       return read;
     }, this.#scope);
-    await this.#keep(manifest);
+    await this.#storeManifest(manifest);
     return manifest;
   }
 

@@ -4,7 +4,7 @@ import type { FileHandle } from 'node:fs/promises';
  * Regroups a stream into larger parts. TLS delivers 16 KiB at a time, and on a busy machine a write for each takes longer than the network.
  * All parts share one buffer to avoid garbage collections, so a part is valid only until the next one is requested.
  */
-export async function* gathered(
+export async function* inLargerParts(
   source: AsyncIterable<Buffer>,
   partBytes: number,
 ): AsyncGenerator<Buffer> {

@@ -52,9 +52,9 @@ export const unknownOriginStatus = 409;
 
 const route = /^\/v2\/([0-9a-f]{64})\/(?:manifests\/latest|blobs\/(sha256:[0-9a-f]{64}))$/;
 /** The timeout for incomplete handshakes and requests. */
-const patienceMs = 10_000;
+const requestTimeoutMs = 10_000;
 /** How long a manifest request may wait for the export. After that, the other node repeats the request. */
-const holdMs = 20_000;
+const exportWaitMs = 20_000;
 /** The interval at which an exhausted rate limit is checked again. */
 const paceEveryMs = 20;
 
@@ -69,9 +69,9 @@ export async function listenForImages(options: ImageListenerOptions): Promise<Im
     minVersion: 'TLSv1.2',
     requestCert: true,
     rejectUnauthorized: true,
-    handshakeTimeout: patienceMs,
-    headersTimeout: patienceMs,
-    requestTimeout: patienceMs,
+    handshakeTimeout: requestTimeoutMs,
+    headersTimeout: requestTimeoutMs,
+    requestTimeout: requestTimeoutMs,
     maxHeaderSize: 16 * 1024,
   });
   const sender = new Sender(options);
@@ -85,7 +85,7 @@ export async function listenForImages(options: ImageListenerOptions): Promise<Im
   if (volumes) server.on('upgrade', (req) => sendVolume(req, req.socket));
   server.on('request', (req, res) => {
     if (volumes && req.url?.startsWith('/volumes/')) return sendVolume(req, res);
-    sender.answer(req, res).catch((error: unknown) => {
+    sender.respond(req, res).catch((error: unknown) => {
       report('image_not_sent', { error: errorText(error) });
       res.destroy();
     });
@@ -121,7 +121,7 @@ class Sender {
       );
   }
 
-  async answer(req: IncomingMessage, res: ServerResponse): Promise<void> {
+  async respond(req: IncomingMessage, res: ServerResponse): Promise<void> {
     const { memberOf, find } = this.#options;
     if (memberOf(req.socket as TLSSocket) === undefined) return refuse(res, 403);
     const [, id, digest] = route.exec(req.url ?? '') ?? [];
@@ -133,7 +133,8 @@ class Sender {
     if (this.#sending + cost > limits.imageSendsMax) return refuse(res, 503);
     this.#sending += cost;
     try {
-      const blob = digest === undefined ? await soon(this.#rootOf(image)) : image.part(digest);
+      const blob =
+        digest === undefined ? await withinExportWait(this.#rootOf(image)) : image.part(digest);
       if (typeof blob === 'number') return refuse(res, blob);
       if (blob === undefined) return refuse(res, digest === undefined ? 503 : 404);
       await this.#send(blob, req, res);
@@ -206,9 +207,9 @@ function spanFrom(range: string | undefined, size: number): Span | undefined {
 }
 
 /** Resolves with the result of `work`, or with undefined after `exportWaitMs`. */
-async function soon<T>(work: Promise<T>): Promise<T | undefined> {
+async function withinExportWait<T>(work: Promise<T>): Promise<T | undefined> {
   const end = new AbortController();
-  const late = pause(systemClock, holdMs, end.signal).then(() => undefined);
+  const late = pause(systemClock, exportWaitMs, end.signal).then(() => undefined);
   return Promise.race([work, late]).finally(() => end.abort());
 }
 

@@ -8,7 +8,7 @@ import { mayBeOfRegistry } from '../../domain/orchestration/images/offer.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { exportImage } from '../../engine/engine-images.ts';
 import type { BlobStore } from './blob-store.ts';
-import { gathered } from './gathered.ts';
+import { inLargerParts } from './gathered.ts';
 import { exportedFrom } from './manifest.ts';
 
 /** An image in the blob store, ready to be transferred. */
@@ -74,7 +74,7 @@ async function putBlob(
   const blob = await store.hold(digest, size);
   try {
     if (blob.isVerified) return await drain(entry);
-    await writeFile(blob.file, gathered(entry, limits.imageReadBytes), { flag: 'r+' });
+    await writeFile(blob.file, inLargerParts(entry, limits.imageReadBytes), { flag: 'r+' });
     blob.fill();
     blob.isVerified = true;
   } finally {

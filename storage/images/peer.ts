@@ -8,12 +8,12 @@ import { readAtMost } from '../../domain/common/read-at-most.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
 import { firstToEnd } from '../../lib/scopes.ts';
 import type { Blob } from './blob.ts';
-import { gathered, writeAt } from './gathered.ts';
+import { inLargerParts, writeAt } from './gathered.ts';
 import { chunksHeader, piecesHeader, unknownOriginStatus } from './image-listener.ts';
 import { dialPeer, type MemberOf } from './member.ts';
 
 /** The timeouts of a HEAD request, a manifest request (which may have to wait for an export), and a request for pieces. */
-const patienceMs = { head: 10_000, manifest: 30_000, pieces: 120_000 } as const;
+const timeoutsMs = { head: 10_000, manifest: 30_000, pieces: 120_000 } as const;
 
 /** A request fails after this long without data. */
 const silentMs = 30_000;
@@ -26,7 +26,7 @@ export class Busy extends Error {
 }
 
 /** The other node refuses to serve the image. */
-export class NotGiven extends Error {
+export class NotServed extends Error {
   override readonly name = 'NotGiven';
 }
 
@@ -42,17 +42,17 @@ export class ImagePeer {
   }
 
   manifest(scope: AbortSignal): Promise<Buffer> {
-    return this.#small('manifests/latest', limits.imageManifestBytesMax, scope);
+    return this.#fetchSmall('manifests/latest', limits.imageManifestBytesMax, scope);
   }
 
   /** Fetches a small blob, such as the manifest for one platform. */
-  small(digest: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
-    return this.#small(`blobs/${digest}`, bytesMax, scope);
+  fetchSmallBlob(digest: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
+    return this.#fetchSmall(`blobs/${digest}`, bytesMax, scope);
   }
 
   /** Resolves with the pieces that the node has, as in `Blob.pieces`, or '' if it has nothing of this blob. */
   async pieces({ digest, pieceBytes }: Blob, scope: AbortSignal): Promise<string> {
-    const res = await this.#open('HEAD', `blobs/${digest}`, patienceMs.head, scope);
+    const res = await this.#open('HEAD', `blobs/${digest}`, timeoutsMs.head, scope);
     res.resume();
     if (res.statusCode !== 200) return '';
     const { [piecesHeader]: pieces, [chunksHeader]: chunks = '' } = res.headers;
@@ -67,7 +67,7 @@ export class ImagePeer {
     const { start, end } = blob.spanOf(run);
     const range = `bytes=${start}-${end - 1}`;
     const path = `blobs/${blob.digest}`;
-    const res = await this.#open('GET', path, patienceMs.pieces, scope, range);
+    const res = await this.#open('GET', path, timeoutsMs.pieces, scope, range);
     requireStatus(res, 206);
     if (Number(res.headers['content-length']) !== end - start) {
       res.destroy();
@@ -77,7 +77,7 @@ export class ImagePeer {
     let at = start;
     let piece = run.first;
     try {
-      for await (const bytes of gathered(res, limits.imagePieceBytes)) {
+      for await (const bytes of inLargerParts(res, limits.imagePieceBytes)) {
         await writeAt(file, bytes, at);
         at += bytes.length;
         for (
@@ -98,8 +98,8 @@ export class ImagePeer {
     this.#agent.destroy();
   }
 
-  async #small(path: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
-    const res = await this.#open('GET', path, patienceMs.manifest, scope);
+  async #fetchSmall(path: string, bytesMax: number, scope: AbortSignal): Promise<Buffer> {
+    const res = await this.#open('GET', path, timeoutsMs.manifest, scope);
     requireStatus(res, 200);
     return readAtMost(res, bytesMax, new Error('its manifest is too large'));
   }
@@ -140,8 +140,8 @@ function requireStatus(res: IncomingMessage, wanted: number): void {
   res.resume();
   if ([404, 416, 503].includes(statusCode)) throw new Busy('it is busy');
   if (statusCode === unknownOriginStatus)
-    throw new NotGiven(
+    throw new NotServed(
       `the image's origin is unknown, because the engine marks both pulled images and the local bases of builds as a registry's. If you have built it, add "--label rebuilt=1" to that build, repeat it, and run "docker service update --force"`,
     );
-  throw new NotGiven(`it does not serve the image (${statusCode}); see its log`);
+  throw new NotServed(`it does not serve the image (${statusCode}); see its log`);
 }

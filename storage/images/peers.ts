@@ -15,7 +15,7 @@ import { pause, systemClock } from '../../lib/clock.ts';
 import { background, type Report } from '../../lib/report.ts';
 import type { Blob } from './blob.ts';
 import type { MemberOf } from './member.ts';
-import { Busy, ImagePeer, NotGiven } from './peer.ts';
+import { Busy, ImagePeer, NotServed } from './peer.ts';
 
 export interface ImagePeersOptions {
   /** Queries the leader for the nodes that have the image now. */
@@ -34,7 +34,7 @@ interface Candidate {
   /** How often in a row it was busy. */
   refusals: number;
   /** The clock time until which the node gets no requests, in ms. */
-  restsUntil: number;
+  backoffUntil: number;
   /** The size of a request to this node. It shrinks for a slow node, so that no piece waits long. */
   runBytes: number;
   /** The node's last report of its pieces of each blob, and when it was requested. */
@@ -48,7 +48,7 @@ interface Sender extends Holder {
 /** The interval between two queries to the leader for source nodes. */
 const searchEveryMs = 3_000;
 /** The interval between two queries to a node for its pieces. */
-const lookEveryMs = 500;
+const piecesPollMs = 500;
 /** The transfer fails after this long without a new piece. */
 const stalledMs = 60_000;
 /** How long nodes may take to export a large image, ms. */
@@ -59,7 +59,7 @@ const busy = { firstMs: 250, maxMs: 4_000 } as const;
 /** The interval at which an idle request loop checks for newly available pieces. */
 const idleMs = 60;
 /** The bounds of the limit on concurrent requests to one node. */
-const runningOfOne = { least: 2, most: 4 } as const;
+const requestsPerNode = { least: 2, most: 4 } as const;
 /** The target duration of a request, to which `runBytes` is adapted. */
 const runMs = { least: 3_000, most: 8_000 } as const;
 
@@ -92,13 +92,13 @@ export class ImagePeers {
         continue;
       }
       known?.peer.close();
-      if (known === undefined && !this.#hasRoom()) continue;
+      if (known === undefined && !this.#makeCapacity()) continue;
       this.#candidates.set(source.nodeId, {
         peer: new ImagePeer(source, tls(), memberOf),
         running: 0,
         failures: 0,
         refusals: 0,
-        restsUntil: 0,
+        backoffUntil: 0,
         runBytes: limits.imagePieceBytes,
         pieces: new Map(),
       });
@@ -106,7 +106,7 @@ export class ImagePeers {
   }
 
   /** Reports whether another source node can be added. At the limit, it drops a failed node to make space. */
-  #hasRoom(): boolean {
+  #makeCapacity(): boolean {
     if (this.#candidates.size < limits.imagePeersMax) return true;
     const failed = [...this.#candidates].find(([, { failures }]) => failures >= failuresMax);
     failed?.[1].peer.close();
@@ -124,12 +124,12 @@ export class ImagePeers {
    * Tries a request on each node until one succeeds, and retries busy nodes, which may still be exporting the image. Rejects with an
    * `EngineError` if none succeeds.
    */
-  async first<T>(ask: (peer: ImagePeer) => Promise<T>, scope: AbortSignal): Promise<T> {
+  async first<T>(request: (peer: ImagePeer) => Promise<T>, scope: AbortSignal): Promise<T> {
     const end = systemClock.now() + exportMs;
     while (!scope.aborted && systemClock.now() < end && this.#usable().length > 0) {
       for (const candidate of this.#usable()) {
         try {
-          return await ask(candidate.peer);
+          return await request(candidate.peer);
         } catch (error) {
           this.#failed(candidate, error);
         }
@@ -224,14 +224,14 @@ export class ImagePeers {
     const own = blob.pieces;
     if (!own.includes(pieceStates.missing)) return undefined;
     const now = systemClock.now();
-    const asked = this.#usable(only);
-    const share = Math.floor(limits.imageFetchesMax / asked.length);
-    const runningMax = Math.min(runningOfOne.most, Math.max(runningOfOne.least, share));
-    const holders = asked.map(
+    const candidates = this.#usable(only);
+    const share = Math.floor(limits.imageFetchesMax / candidates.length);
+    const runningMax = Math.min(requestsPerNode.most, Math.max(requestsPerNode.least, share));
+    const holders = candidates.map(
       (candidate): Sender => ({
         candidate,
         pieces: this.#piecesOf(candidate, blob, scope),
-        isFree: candidate.restsUntil <= now && candidate.running < runningMax,
+        isFree: candidate.backoffUntil <= now && candidate.running < runningMax,
         running: candidate.running,
         runMax: Math.floor(candidate.runBytes / blob.pieceBytes),
       }),
@@ -252,13 +252,13 @@ export class ImagePeers {
     const { digest } = blob;
     const known = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
     const now = systemClock.now();
-    if (now - known.at < lookEveryMs || /^1+$/.test(known.text)) return known.text;
+    if (now - known.at < piecesPollMs || /^1+$/.test(known.text)) return known.text;
     pieces.set(digest, { ...known, at: now });
-    const looked = peer.pieces(blob, scope).then((text) => {
+    const polled = peer.pieces(blob, scope).then((text) => {
       pieces.set(digest, { text, at: now });
     });
     background(
-      looked.catch(() => undefined),
+      polled.catch(() => undefined),
       this.#options.report,
       'image_not_sought',
     );
@@ -276,13 +276,13 @@ export class ImagePeers {
     const isBusy = error instanceof Busy;
     if (isBusy) candidate.refusals += 1;
     else {
-      candidate.failures = error instanceof NotGiven ? failuresMax : candidate.failures + 1;
+      candidate.failures = error instanceof NotServed ? failuresMax : candidate.failures + 1;
       this.#lastError = `${candidate.peer.source.name}: ${errorText(error)}`;
     }
-    const restMs = isBusy
+    const delayMs = isBusy
       ? backoffMs(busy, candidate.refusals, Math.random())
       : backoffMs(retry, candidate.failures, Math.random());
-    candidate.restsUntil = systemClock.now() + restMs;
+    candidate.backoffUntil = systemClock.now() + delayMs;
   }
 
   #ban(nodeId: string): void {

@@ -49,12 +49,12 @@ export interface BackupHost {
  * interrupted backup fails, and the job's restart policy repeats it.
  */
 export class BackupController implements Controller {
-  readonly #of: StorageTask & BackupHost;
+  readonly #context: StorageTask & BackupHost;
   readonly #plan: BackupPlan;
   readonly #backups: VolumeBackup[] = [];
 
   constructor(parts: StorageTask & BackupHost, plan: BackupPlan) {
-    this.#of = parts;
+    this.#context = parts;
     this.#plan = plan;
   }
 
@@ -63,7 +63,7 @@ export class BackupController implements Controller {
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
-    const { engine, task, files, livePasses, stageFailures } = this.#of;
+    const { engine, task, files, livePasses, stageFailures } = this.#context;
     const { volumes, method } = this.#plan;
     // A snapshot of an outdated copy would become the latest one in the volume's history.
     await requireUnmarked(engine, task);
@@ -75,7 +75,7 @@ export class BackupController implements Controller {
       stageFailure: stageFailures.get(task.serviceId),
     };
     const prepare = async (): Promise<void> => {
-      await each(volumes, scope, async (volume, own) => {
+      await mapConcurrently(volumes, scope, async (volume, own) => {
         const terms = termsFor(task, volume.name);
         const backup = await VolumeBackup.open(engine, { ...common, ...volume, terms }, own);
         this.#backups.push(backup);
@@ -84,12 +84,14 @@ export class BackupController implements Controller {
       if (copiesFiles(method)) await this.#rehearse(scope);
     };
     await this.remove();
-    await this.#tidying(method === 'pause' ? livePasses.run(prepare, scope) : prepare());
+    await this.#withCleanupOnFailure(
+      method === 'pause' ? livePasses.run(prepare, scope) : prepare(),
+    );
     return noContainer;
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    await this.#tidying(this.#read(scope));
+    await this.#withCleanupOnFailure(this.#read(scope));
     return { container: noContainer, ports: [] };
   }
 
@@ -97,11 +99,15 @@ export class BackupController implements Controller {
     assert(this.#backups.length > 0, 'the backup was not started');
     try {
       // nothing expires before all volumes have their snapshot of this run
-      const retentions = await each(this.#backups, scope, (backup, own) => backup.commit(own));
-      this.#of.stageFailures.delete(this.#of.task.serviceId);
+      const retentions = await mapConcurrently(this.#backups, scope, (backup, own) =>
+        backup.commit(own),
+      );
+      this.#context.stageFailures.delete(this.#context.task.serviceId);
       // An omitted disk fails the run before the retention, because only older snapshots may have its files.
-      const omissions = await each(this.#backups, scope, (backup) => backup.checkOmissions());
-      const warnings = await each(retentions, scope, (retain, own) => retain(own));
+      const omissions = await mapConcurrently(this.#backups, scope, (backup) =>
+        backup.checkOmissions(),
+      );
+      const warnings = await mapConcurrently(retentions, scope, (retain, own) => retain(own));
       const warning = [...new Set([...warnings.flat(), ...omissions])].filter(Boolean).join('; ');
       return { container: noContainer, ...(warning && { warning }) };
     } catch (error) {
@@ -134,7 +140,7 @@ export class BackupController implements Controller {
   }
 
   /** Cleans up in the background if the work fails. The failure is reported at once, because stopped services resume only then. */
-  #tidying(work: Promise<void>): Promise<void> {
+  #withCleanupOnFailure(work: Promise<void>): Promise<void> {
     return work.catch((error: unknown) => {
       this.#noteFailure(error);
       this.#removeScratch().catch(() => undefined);
@@ -143,7 +149,7 @@ export class BackupController implements Controller {
   }
 
   #noteFailure(error: unknown): void {
-    const { stageFailures, task } = this.#of;
+    const { stageFailures, task } = this.#context;
     if (error instanceof StageError)
       setNewest(stageFailures, task.serviceId, error.reason, stageFailuresMax);
     // only a stage can keep this job within its downtime limit
@@ -170,12 +176,12 @@ export class BackupController implements Controller {
     return { ms: (method !== 'live' && maxDowntimeMs) || undefined, why };
   }
 
-  async #take(scope: AbortSignal, isStill: boolean): Promise<void> {
-    await each(this.#backups, scope, (backup, own) => backup.take(own, isStill));
+  async #take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
+    await mapConcurrently(this.#backups, scope, (backup, own) => backup.take(own, isQuiesced));
   }
 
   async #read(scope: AbortSignal): Promise<void> {
-    const { engine, task, freezer } = this.#of;
+    const { engine, task, freezer } = this.#context;
     const { method, volumes } = this.#plan;
     const [first] = this.#backups;
     assert(first !== undefined, 'the backup was not prepared');
@@ -190,7 +196,7 @@ export class BackupController implements Controller {
   }
 
   async #takeStopped(scope: AbortSignal): Promise<void> {
-    const [{ engine }, { volume }] = [this.#of, this.#plan];
+    const [{ engine }, { volume }] = [this.#context, this.#plan];
     await untilUnused(engine, volume, stopTimeoutMs, scope);
     const since = Date.now();
     await this.#take(scope, true);
@@ -203,7 +209,7 @@ export class BackupController implements Controller {
 }
 
 /** Runs the work for each item with limited concurrency. The first failure aborts all others. */
-function each<T, Result>(
+function mapConcurrently<T, Result>(
   items: readonly T[],
   scope: AbortSignal,
   work: (item: T, scope: AbortSignal) => Promise<Result>,

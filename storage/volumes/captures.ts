@@ -19,7 +19,7 @@ export interface Capture {
   /** Does all that is possible while the volume's users run. */
   prepare(scope: AbortSignal): Promise<void>;
   /** Takes what has changed since. Unless the users are frozen or stopped, it is a rehearsal, which leaves less for the next call. */
-  take(scope: AbortSignal, isStill: boolean): Promise<void>;
+  take(scope: AbortSignal, isQuiesced: boolean): Promise<void>;
   /** Stores what was taken last. */
   finish(scope: AbortSignal): Promise<Captured>;
 }
@@ -117,7 +117,7 @@ const orStageError = <T>(work: Promise<T>, scope: AbortSignal): Promise<T> =>
  * resumed. Without a stage, restic reads the volume itself, and its users wait for the repository.
  */
 export class DirectoryCapture implements Capture {
-  readonly #of: CaptureSource;
+  readonly #source: CaptureSource;
   #stage: Stage | undefined;
   #first: Saved | undefined;
   /** The backup, if it is complete before the users resume. */
@@ -126,22 +126,24 @@ export class DirectoryCapture implements Capture {
 
   constructor(source: CaptureSource) {
     const { dir, scratch, stageFailure } = source;
-    this.#of = source;
+    this.#source = source;
     this.#whyDirect = stageFailure ?? 'its disk is nearly full';
     if (scratch && stageFailure === undefined) this.#stage = new Stage(dir, join(scratch, 'stage'));
   }
 
   async prepare(scope: AbortSignal): Promise<void> {
     await this.#staging(scope, (stage) => stage.begin(scope));
-    const first = (this.#first = await firstPass(this.#of, scope));
+    const first = (this.#first = await firstPass(this.#source, scope));
     if (first !== undefined)
-      await this.#staging(scope, (stage) => stage.placehold(this.#of.repository, first.id, scope));
+      await this.#staging(scope, (stage) =>
+        stage.createPlaceholders(this.#source.repository, first.id, scope),
+      );
   }
 
-  async take(scope: AbortSignal, isStill: boolean): Promise<void> {
-    if (!isStill) await this.#staging(scope, (stage) => stage.rehearse(scope));
-    if (this.#stage === undefined) await this.#takeDirectly(scope, isStill);
-    else if (isStill) await orStageError(this.#takeChanges(this.#stage, scope), scope);
+  async take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
+    if (!isQuiesced) await this.#staging(scope, (stage) => stage.rehearse(scope));
+    if (this.#stage === undefined) await this.#takeDirectly(scope, isQuiesced);
+    else if (isQuiesced) await orStageError(this.#takeChanges(this.#stage, scope), scope);
   }
 
   /**
@@ -158,7 +160,7 @@ export class DirectoryCapture implements Capture {
     const base = unmodified > 0 ? await save(this.#first?.id, 0) : undefined;
     const copies = await orStageError(stage.completeTree(scope), scope);
     if (base !== undefined) return { id: await save(base, copies), tags: [] };
-    return saveTree(this.#of, stage.tree, { stallMs: stallMs.running }, scope);
+    return saveTree(this.#source, stage.tree, { stallMs: stallMs.running }, scope);
   }
 
   async #takeChanges(stage: Stage, scope: AbortSignal): Promise<void> {
@@ -168,11 +170,15 @@ export class DirectoryCapture implements Capture {
     else this.#taken = { id: first.id, tags: [] };
   }
 
-  async #takeDirectly(scope: AbortSignal, isStill: boolean): Promise<void> {
-    const { repository, dir, tags } = this.#of;
-    const options = { parent: this.#first?.id, stallMs: stallMs[isStill ? 'stopped' : 'running'] };
+  async #takeDirectly(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
+    const { repository, dir, tags } = this.#source;
+    const options = {
+      parent: this.#first?.id,
+      stallMs: stallMs[isQuiesced ? 'stopped' : 'running'],
+    };
     const warning = `its services had to wait for the repository, because the node could not copy the changes locally: ${this.#whyDirect}`;
-    if (isStill) this.#taken = { ...(await saveTree(this.#of, dir, options, scope)), warning };
+    if (isQuiesced)
+      this.#taken = { ...(await saveTree(this.#source, dir, options, scope)), warning };
     else if (!(await isEmptyDir(dir)))
       await repository.saveLive({ ...options, tags, source: dir }, scope);
   }
@@ -183,7 +189,7 @@ export class DirectoryCapture implements Capture {
     expected: FileCounts,
     scope: AbortSignal,
   ): Promise<string> {
-    const { repository, tags } = this.#of;
+    const { repository, tags } = this.#source;
     const options = { tags, source, parent, stallMs: stallMs.running, trustsTimes: true };
     const { id, files, error } = await repository.saveLive(options, scope);
     if (error !== undefined) throw new StageError(error.message);

@@ -3,7 +3,7 @@ import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { daemonFault, type Fault } from '../../domain/common/errors.ts';
 import {
   isDirectory,
-  volumeWord,
+  volumeDisplayName,
 } from '../../domain/orchestration/volume-placement/directories.ts';
 import { refusals } from '../../domain/volumes/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
@@ -25,7 +25,7 @@ export const volumeRefusal = (text: string): Fault => daemonFault('FailedPrecond
 /** Returns the directory with a volume's files. Throws if the volume is missing, is not a local directory, or is hidden from the daemon. */
 export function directoryOf(name: string, volume: EngineVolume | undefined): string {
   if (volume === undefined)
-    throw volumeRefusal(`volume ${volumeWord(name)} does not exist on its node`);
+    throw volumeRefusal(`volume ${volumeDisplayName(name)} does not exist on its node`);
   const { Driver, Mountpoint, Options } = volume;
   const { device, o = '' } = Options ?? {};
   if (Driver !== 'local' || (device !== undefined && !/\br?bind\b/.test(o)))
@@ -73,7 +73,7 @@ export async function untilUnused(
     if (user === undefined) return;
     if (systemClock.now() >= end)
       throw volumeRefusal(
-        `container ${user.Names[0]?.slice(1)} is running on volume ${volumeWord(name)}`,
+        `container ${user.Names[0]?.slice(1)} is running on volume ${volumeDisplayName(name)}`,
       );
     await pause(systemClock, 100, scope);
   }

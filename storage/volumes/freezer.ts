@@ -50,7 +50,7 @@ export class Freezer {
         await within(own, Promise.race([once(child.stdout, 'data'), child.ended]));
         const since = Date.now();
         const result = await work(own);
-        await this.#requireStill(volumes, ids, since);
+        await this.#requireFrozenThroughout(volumes, ids, since);
         return result;
       };
       const [outcome] = await Promise.allSettled([
@@ -92,7 +92,7 @@ export class Freezer {
    * Rejects if a writer ran during the freeze. An update or a user may have started or unpaused a container, and the engine unpauses one to
    * stop it.
    */
-  async #requireStill(
+  async #requireFrozenThroughout(
     volumes: readonly string[],
     frozen: readonly string[],
     since: number,

@@ -1,7 +1,10 @@
 import { FinalError } from '../../actors/agent/ports/executor.ts';
 import type { BackupTerms } from '../../domain/model/backup-terms.ts';
 import { directoriesLabel } from '../../domain/spec/labels/volume.ts';
-import { isWithin, volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import {
+  isWithin,
+  volumeDisplayName,
+} from '../../domain/orchestration/volume-placement/directories.ts';
 import { holdsNothing } from '../../engine/holds-nothing.ts';
 import { mountsBelow } from '../mounts.ts';
 import { isOnLocalType } from './path-storage.ts';
@@ -29,10 +32,10 @@ export async function checkInnerMounts(
     // Network storage is never read, because it may hang.
     if (!(await isOnLocalType(point)) || isZfsSnapshot(point)) continue;
     const isEmpty = await holdsNothing(point, isIgnored).catch(() => false);
-    if (!isEmpty) disks.push(volumeWord(name) + point.slice(dir.length));
+    if (!isEmpty) disks.push(volumeDisplayName(name) + point.slice(dir.length));
   }
   // A job can back up several directories, all of which show its message.
-  const snapshot = `the snapshot of ${volumeWord(name)}`;
+  const snapshot = `the snapshot of ${volumeDisplayName(name)}`;
   const [disk] = disks;
   if (disk === undefined)
     return unlisted[0] && `${snapshot} omits ${unlisted[0]}, which is another file system`;

@@ -55,7 +55,7 @@ export function layoutIn(snapshot: StoredSnapshot): Layout | undefined {
 }
 
 /** Joins a path to `dir`. Rejects if it leads through a symbolic link, because a link in the archive could point outside of it. */
-async function within(dir: string, relative: string): Promise<string> {
+async function joinWithoutLinks(dir: string, relative: string): Promise<string> {
   const joined = join(await realpath(dir), relative);
   if ((await realpath(joined)) !== joined) throw new Error('the root of the archive is a link');
   return joined;
@@ -68,9 +68,9 @@ export async function arrange(
   { from, into, top, owners }: Layout,
 ): Promise<void> {
   await mkdir(join(dir, into), { recursive: true });
-  await rename(await within(extracted, from), join(dir, into));
+  await rename(await joinWithoutLinks(extracted, from), join(dir, into));
   for (const [i, one] of dirsDownTo(top).entries())
-    await setOwner(await within(dir, one), owners[i]);
+    await setOwner(await joinWithoutLinks(dir, one), owners[i]);
 }
 
 export async function eachFile(

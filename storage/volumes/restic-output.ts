@@ -6,7 +6,7 @@ import type { Launched } from './programs.ts';
  * Matches the errors at which opening a repository gives up: a missing bucket, or a retry delay of 6 s or more. restic itself retries for
  * 15 minutes, even if the bucket does not exist or the login is wrong.
  */
-export const hopeless = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
+export const fatalOpenError = /bucket does not exist|retrying after ([6-9]|\d\d)[\d.]*s: .*\n/;
 
 /**
  * Matches the errors of storage that is full or forbids writes, where retries do not help. SeaweedFS calls its quota an internal error,
@@ -25,8 +25,8 @@ export interface ListedSnapshot {
 }
 
 /** Extracts the message from restic's stderr, without JSON, Go's stack trace and all retries but the last. */
-export function readable(said: string): string {
-  const message = said
+export function resticErrorMessage(stderr: string): string {
+  const message = stderr
     .replaceAll(
       /\{"message_type":.*?"message":("(?:[^"\\]|\\.)*")[^{]*\}/g,
       (_, text: string) => JSON.parse(text) as string,

@@ -28,9 +28,9 @@ import { isHeldHere } from './restic-locks.ts';
 import {
   followRestore,
   forbidden,
-  hopeless,
+  fatalOpenError,
   type ListedSnapshot,
-  readable,
+  resticErrorMessage,
   type StoredFile,
   storedFilesOf,
   type Summary,
@@ -124,7 +124,7 @@ export class Repository {
         for (const env of this.#readings) {
           this.#env = env;
           try {
-            return await this.#snapshots(own, hopeless);
+            return await this.#snapshots(own, fatalOpenError);
           } catch (error) {
             failure ??= error;
           }
@@ -166,7 +166,7 @@ export class Repository {
    * finds the bucket. It rejects with the first error, because the second may only describe what the first attempt has left.
    */
   async #init(scope: AbortSignal, mayRetry: boolean): Promise<void> {
-    const attempt = (): Promise<string> => this.#run(['init'], scope, { giveUpOn: hopeless });
+    const attempt = (): Promise<string> => this.#run(['init'], scope, { giveUpOn: fatalOpenError });
     await attempt().catch(async (first: unknown) => {
       if (!mayRetry) throw first;
       await pause(systemClock, bucketCreationMs, scope);
@@ -418,7 +418,7 @@ export class Repository {
     const done = restic.done.catch((error: unknown) => {
       // not the whole exit, whose output may have credentials
       const cause = { code: exitCodeIn(error), isOutOfMemory: isOutOfMemory(error) };
-      throw new Error(withoutCredentials(readable(errorText(error))), { cause });
+      throw new Error(withoutCredentials(resticErrorMessage(errorText(error))), { cause });
     });
     done.catch(() => undefined);
     return { ...restic, done };

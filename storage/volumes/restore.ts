@@ -3,7 +3,7 @@ import type { JobResult, JobRun } from '../../actors/agent/ports/storage.ts';
 import type { VolumeJob } from '../../bus/storage-bodies.ts';
 import { isDataId } from '../../domain/spec/labels/volume.ts';
 import { ArchiveMatcher } from '../../domain/volumes/transfers/archive-layout.ts';
-import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../domain/orchestration/volume-placement/directories.ts';
 import {
   chooseSnapshot,
   completeSnapshots,
@@ -16,7 +16,7 @@ import {
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import { extractInto, gunzipped } from './archive.ts';
 import { requireSpace } from './engine-volumes.ts';
-import { besideData, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
+import { notePath, writeNote, isEmptyDir } from '../../engine/volume-notes.ts';
 import { arrange, eachFile, type Layout, layoutIn, layoutOf, setOwner } from './layout.ts';
 import { withPrograms, writeTo } from './programs.ts';
 import { Repository } from './restic.ts';
@@ -39,7 +39,12 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   const repository = new Repository(job.settings, job.source);
   const stored = await repository.open(scope);
   const snapshots = job.snapshot ? listedSnapshots(stored) : completeSnapshots(stored);
-  const snapshot = chooseSnapshot(snapshots, volumeWord(job.source), job.snapshot, job.dataId);
+  const snapshot = chooseSnapshot(
+    snapshots,
+    volumeDisplayName(job.source),
+    job.snapshot,
+    job.dataId,
+  );
   const method = tagOf(snapshot, 'method');
   if (method === 'dump' && volume === job.source)
     throw new Error(
@@ -94,7 +99,7 @@ async function restoreArchive(
   snapshot: Snapshot,
   { spare, presentDir, scope, onProgress, hasProtectedAttributes }: Restore,
 ): Promise<JobResult> {
-  const extracted = besideData(spare, 'extracted');
+  const extracted = notePath(spare, 'extracted');
   await mkdir(extracted);
   await withPrograms(scope, async (own) => {
     const restic = repository.dump(snapshot.id, own);

@@ -113,8 +113,8 @@ export function sandboxed(
   command: readonly string[],
   { capabilities, copiesAttributes, root, isAlone, hidesMounts }: Sandbox,
 ): readonly string[] {
-  const kept = ['-all', ...capabilities].join(',+');
-  const script = `kept=${kept}${copiesAttributes ? searchScript : ''}\n${dropScript}`;
+  const boundingSet = ['-all', ...capabilities].join(',+');
+  const script = `kept=${boundingSet}${copiesAttributes ? searchScript : ''}\n${dropScript}`;
   const dropped = ['sh', '-c', script, 'sandbox', ...command];
   if (root === undefined && hidesMounts)
     return ['unshare', '--mount', 'sh', '-ec', hideScript, 'sandbox', ...dropped];

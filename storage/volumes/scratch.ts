@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { hasRoom } from '../../domain/volumes/recovery/verification.ts';
+import { hasFreeSpace } from '../../domain/volumes/recovery/verification.ts';
 import type { EngineVolume } from '../../engine/docker-volumes.ts';
-import { besideData, isEmptyDir } from '../../engine/volume-notes.ts';
+import { notePath, isEmptyDir } from '../../engine/volume-notes.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
 import { outputOf, withPrograms } from './programs.ts';
@@ -13,18 +13,18 @@ import { outputOf, withPrograms } from './programs.ts';
 
 const watchMs = 250;
 
-export async function hasScratchRoom(dir: string, bytes: number, files = 0): Promise<boolean> {
+export async function hasScratchSpace(dir: string, bytes: number, files = 0): Promise<boolean> {
   const space = await spaceOf(dir);
   // btrfs counts no inodes
   const hasInodes = space.inodes === 0 || space.freeInodes - files > space.inodes / 20;
-  return hasInodes && hasRoom(space, bytes);
+  return hasInodes && hasFreeSpace(space, bytes);
 }
 
 /** Creates a scratch directory for a volume. Resolves with undefined if the disk is nearly full. */
 export async function newScratch(volume: EngineVolume): Promise<string | undefined> {
-  const dir = join(besideData(volume, 'scratch'), randomUUID());
+  const dir = join(notePath(volume, 'scratch'), randomUUID());
   await mkdir(dirname(dir), { recursive: true, mode: 0o700 });
-  if (!(await hasScratchRoom(dirname(dir), 0))) return undefined;
+  if (!(await hasScratchSpace(dirname(dir), 0))) return undefined;
   await mkdir(dir);
   return dir;
 }
@@ -34,7 +34,7 @@ export const removeTree = (dir: string): Promise<unknown> =>
   outputOf(['rm', '-rf', '--one-file-system', '--', dir], { scope: new AbortController().signal });
 
 export async function removeAllScratch(volume: EngineVolume): Promise<void> {
-  const dir = besideData(volume, 'scratch');
+  const dir = notePath(volume, 'scratch');
   if (existsSync(dir) && !(await isEmptyDir(dir))) await removeTree(dir);
 }
 
@@ -51,7 +51,8 @@ export function watchingSpace<T>(
     for (; ; await pause(systemClock, watchMs, own)) {
       own.throwIfAborted();
       const { free, size } = await spaceOf(dir ?? '');
-      if (!hasRoom({ free: free * 2, size }, 0)) throw new Error('the node’s disk is nearly full');
+      if (!hasFreeSpace({ free: free * 2, size }, 0))
+        throw new Error('the node’s disk is nearly full');
     }
   };
   return dir ? withPrograms(scope, (own) => Promise.race([work(own), watch(own)])) : work(scope);

@@ -10,7 +10,7 @@ import type { EngineVolume } from '../../engine/docker-volumes.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { removeMark } from '../../engine/move-marks.ts';
 import {
-  besideData,
+  notePath,
   dataIdOf,
   isEmptyDir,
   newDataId,
@@ -157,7 +157,7 @@ export class Spares {
     const target = await (isDirectory(of)
       ? directoryAt(this.#engine, of)
       : plainVolume(this.#engine, of));
-    const incoming = besideData(spare, `incoming-${transferId}`);
+    const incoming = notePath(spare, `incoming-${transferId}`);
     const isFile = isDirectory(of) && (await holdsFile(spare));
     for (const note of ['inode', 'started', 'origin']) await writeNote(target, note, undefined);
     if ((await readNote(target, 'transfer')) !== transferId) {
@@ -169,7 +169,7 @@ export class Spares {
     }
     // a deploy may have created an empty directory since
     const isVacant = !existsSync(target.Mountpoint) || (await isEmptyDir(target.Mountpoint));
-    if (isVacant && existsSync(incoming) && !(await renamed(incoming, target.Mountpoint)))
+    if (isVacant && existsSync(incoming) && !(await tryRename(incoming, target.Mountpoint)))
       await this.#mirror(incoming, target.Mountpoint);
     await writeNote(target, 'id', incomingId);
     await writeNote(spare, 'id', outgoingId);
@@ -186,10 +186,10 @@ export class Spares {
     { Mountpoint: target }: EngineVolume,
     incoming: string,
   ): Promise<void> {
-    const outgoing = besideData(spare, 'outgoing');
+    const outgoing = notePath(spare, 'outgoing');
     if (!existsSync(spare.Mountpoint)) {
       await mkdir(target, { recursive: true });
-      if (!(await renamed(target, spare.Mountpoint))) {
+      if (!(await tryRename(target, spare.Mountpoint))) {
         await this.#mirror(target, outgoing);
         await rename(outgoing, spare.Mountpoint);
       }
@@ -204,7 +204,7 @@ export class Spares {
   ): Promise<void> {
     const copy = (from: string, to: string): Promise<unknown> =>
       outputOf(['cp', '-aT', '--remove-destination', '--', from, to], { scope: this.#forever });
-    const [outgoing, file] = [besideData(spare, 'outgoing'), join(incoming, singleFile)];
+    const [outgoing, file] = [notePath(spare, 'outgoing'), join(incoming, singleFile)];
     // Compose creates a directory in place of a missing file
     if (existsSync(target) && (await isEmptyDir(target))) await rmdir(target);
     if (!existsSync(spare.Mountpoint)) {
@@ -257,7 +257,7 @@ const isOnOtherDisk = async (a: EngineVolume, b: EngineVolume): Promise<boolean>
   (await stat(a.Mountpoint)).dev !== (await stat(b.Mountpoint)).dev;
 
 /** Renames a directory. Resolves with false if it is a mount point, or on another file system. */
-const renamed = (from: string, to: string): Promise<boolean> =>
+const tryRename = (from: string, to: string): Promise<boolean> =>
   rename(from, to).then(
     () => true,
     (error: NodeJS.ErrnoException) => {

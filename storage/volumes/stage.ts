@@ -4,7 +4,7 @@ import { decoded, entriesIn, type Entry, recordsIn, totalsOf, writeRecords } fro
 import { flushDisk, outputOf } from './programs.ts';
 import type { Repository } from './restic.ts';
 import { restoringFiles } from './sandbox.ts';
-import { hasScratchRoom, removeTree } from './scratch.ts';
+import { hasScratchSpace, removeTree } from './scratch.ts';
 import * as scripts from './stage-scripts.ts';
 import { bothSides, storedVersions } from './stored-versions.ts';
 
@@ -43,11 +43,15 @@ export class Stage {
   }
 
   /** Makes placeholders for the files that the first pass has as `begin` listed them. */
-  async placehold(repository: Repository, firstPass: string, scope: AbortSignal): Promise<void> {
+  async createPlaceholders(
+    repository: Repository,
+    firstPass: string,
+    scope: AbortSignal,
+  ): Promise<void> {
     const { count, bytes, fileBytes } = await totalsOf(this.#file('first'));
     if (bytes + count * entryBytes <= wholeBytesMax) return;
     // directories take their space both in the archive and in the tree
-    if (!(await hasScratchRoom(this.#dir, count * entryBytes + 2 * (bytes - fileBytes), count)))
+    if (!(await hasScratchSpace(this.#dir, count * entryBytes + 2 * (bytes - fileBytes), count)))
       throw new Error('its disk has no room for a list of the files');
     await repository.listFiles(
       firstPass,
@@ -81,10 +85,10 @@ export class Stage {
   async copy(scope: AbortSignal, since = ''): Promise<void> {
     const { count, bytes, largestFile } = await totalsOf(this.#file('wanted'));
     const fits = (size: number): Promise<boolean> =>
-      hasScratchRoom(this.#dir, size + count * entryBytes, count);
-    const hasRoom =
+      hasScratchSpace(this.#dir, size + count * entryBytes, count);
+    const hasSpace =
       (await fits(bytes)) || ((await this.#hasReflinks(largestFile, scope)) && (await fits(0)));
-    if (!hasRoom)
+    if (!hasSpace)
       throw new Error(`its disk has no room for ${Math.ceil(bytes / 1e6)} MB of changed files`);
     await writeRecords(this.#file('plan'), this.#plan('copies', scope));
     const options = { argument: since, copies: !this.#isAdmin, isAdmin: this.#isAdmin };

@@ -83,13 +83,13 @@ function isHarmless({ Type, Source = '' }: Mount): boolean {
  * in `prepare`, which a restarted daemon repeats.
  */
 export class VerifyController implements Controller {
-  readonly #of: StorageTask;
+  readonly #context: StorageTask;
   readonly #plan: VerifyPlan;
   /** The scratch volumes that hold a bind-mounted file. */
   readonly #files = new Set<string>();
 
   constructor(parts: StorageTask, plan: VerifyPlan) {
-    this.#of = parts;
+    this.#context = parts;
     this.#plan = plan;
   }
 
@@ -98,7 +98,7 @@ export class VerifyController implements Controller {
   }
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
-    const { files = [], ...parts } = await this.#of.files(scope);
+    const { files = [], ...parts } = await this.#context.files(scope);
     const secret = files.find(({ target }) => target === `/run/secrets/${verifySecretFile}`);
     const settings = decodedText(await readFile(secret?.source ?? ''));
     try {
@@ -125,7 +125,7 @@ export class VerifyController implements Controller {
 
   async remove(scope: AbortSignal): Promise<void> {
     for (const { scratch } of this.#plan.copies)
-      await removeScratch(this.#of.engine, scratch, scope);
+      await removeScratch(this.#context.engine, scratch, scope);
   }
 
   async #restore(
@@ -133,7 +133,7 @@ export class VerifyController implements Controller {
     settings: string,
     scope: AbortSignal,
   ): Promise<void> {
-    const { engine } = this.#of;
+    const { engine } = this.#context;
     const { volume: source, scratch, snapshot } = copy;
     await withAttributeRetry(async (hasProtectedAttributes) => {
       await removeScratch(engine, scratch, scope);
@@ -161,7 +161,7 @@ export class VerifyController implements Controller {
 
   /** Starts the service's container on the restored data, without a network. Resolves with the container's ID. */
   async #startService(parts: ContainerParts, scope: AbortSignal): Promise<string> {
-    const { task, hooks, containerOf } = this.#of;
+    const { task, hooks, containerOf } = this.#context;
     const { ContainerSpec: container } = task.spec;
     const Mounts = (container.Mounts ?? [])
       .filter(isHarmless)
@@ -195,7 +195,7 @@ export class VerifyController implements Controller {
     { command, timeoutMs }: NonNullable<VerifyPlan['check']>,
     scope: AbortSignal,
   ): Promise<void> {
-    const { engine } = this.#of;
+    const { engine } = this.#context;
     let last = 'it has not ended';
     const repeat = async (own: AbortSignal): Promise<void> => {
       for (; ; await pause(systemClock, 1_000, own)) {
@@ -214,7 +214,7 @@ export class VerifyController implements Controller {
           throw new Error(
             withOutput(
               `the service has exited with code ${State.ExitCode} on the restored data`,
-              await logTailOf(this.#of.engine, id, outputLengthMax, own),
+              await logTailOf(this.#context.engine, id, outputLengthMax, own),
             ),
           );
       }

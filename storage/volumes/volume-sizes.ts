@@ -29,7 +29,7 @@ interface Entry {
 }
 
 /** A volume on which no report was requested for this long is forgotten, ms. */
-const keptMs = 3_600_000;
+const cacheTtlMs = 3_600_000;
 
 /** Caches the sizes of a node's volumes, and measures them one at a time, by the rules in `domain/orchestration/volume-placement/size-budget.ts`. */
 export class VolumeSizes {
@@ -48,7 +48,7 @@ export class VolumeSizes {
   noteUse(wasUsed: (state: VolumeState) => boolean): void {
     const now = this.#clock.now();
     for (const [name, entry] of this.#entries)
-      if (now > entry.requestedAt + keptMs) this.#entries.delete(name);
+      if (now > entry.requestedAt + cacheTtlMs) this.#entries.delete(name);
       else entry.isOutdated ||= wasUsed(entry.state);
     this.#parts = budgetParts([...this.#entries.values()], now);
   }

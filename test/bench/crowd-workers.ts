@@ -100,7 +100,7 @@ async function work({ addr, token }: WorkersOrder): Promise<void> {
   const epochStore = { load: () => obeyed, save: (term: LeaderTerm) => (obeyed = term) };
   const ports = { storage: undefined, clock: systemClock, terms: epochStore, scope: forever };
   const storage = new StorageHandler(ports);
-  bus.subscribe(subjects.node(nodeId, 'storage'), (message) => void storage.answer(message));
+  bus.subscribe(subjects.node(nodeId, 'storage'), (message) => void storage.handle(message));
   const agent = new Agent({
     nodeId,
     bus,

@@ -39,7 +39,7 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
       ip: nothing,
       bridge: nothing,
       conntrack: nothing,
-      connections: async () => ({ text: '', keptS: 0 }),
+      connections: async () => ({ text: '', retentionS: 0 }),
       peers: async () => new Map(),
       // asked before the first load only, when the namespace is new
       tables: async () => [],

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
 import { lostFields } from '../../workflows/migrate/lost-fields.ts';
 import { readSwarm } from '../../workflows/migrate/read.ts';
@@ -56,7 +56,7 @@ const dataPath = (): string => second.ip.replace(/\d+$/, '102');
 /** What inspections show of a swarm's settings and objects, without IDs. */
 async function inspections({ socket }: { readonly socket: string }): Promise<unknown> {
   const { cluster, nodes, services, networks, secrets, configs } = await readSwarm(
-    new Client(socketHost(socket)).ask,
+    new Client(socketHost(socket)).sendRequest,
   );
   const shown = {
     cluster: { ...cluster, TLSInfo: undefined, JoinTokens: undefined },

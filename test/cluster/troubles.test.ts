@@ -11,8 +11,8 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { listenMetrics } from '../../api/metrics/listen.ts';
 import { Metrics } from '../../api/metrics/metrics.ts';
-import type { Changes, TroubleRow } from '../../api/watch/rows.ts';
-import { nodeFigures } from '../../daemon/node-figures.ts';
+import type { Changes, ProblemRow } from '../../api/watch/rows.ts';
+import { readNodeMetrics } from '../../daemon/node-metrics.ts';
 import { NodeFiles } from '../../daemon/node/node-files.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import type { Problem } from '../../domain/monitoring/problems/problem.ts';
@@ -37,7 +37,7 @@ let two: Host;
 let three: Host;
 let worker: Host;
 /** What an open live page shows. */
-let page: readonly TroubleRow[] = [];
+let page: readonly ProblemRow[] = [];
 /** The state directory of a manager that is made up, and what its page shows. */
 const aged = pathOf(dir, 'aged');
 let pageOfAged: readonly Problem[] = [];
@@ -213,14 +213,18 @@ async function makeAgedManager(): Promise<void> {
   write('swarm-node.crt', new Authority(root).signNode(given));
   write('swarm-root-ca.crt', root.rootCertPem);
 
-  const { certificates } = await nodeFigures(aged, new NodeFiles(aged));
+  const { certificates } = await readNodeMetrics(aged, new NodeFiles(aged));
   const figures = { ...(certificates && { certificates }) };
   pageOfAged = problems(figures, Date.now());
   const local = { state: 'active', nodeId: 'aged', nodeAddr: '', manager: false } as const;
-  const shown = { version: '', figures, local: { ...local, error: '', remoteManagers: [] } };
+  const shown = {
+    version: '',
+    nodeMetrics: figures,
+    local: { ...local, error: '', remoteManagers: [] },
+  };
   const metrics = new Metrics(stopwatches);
   const server = createServer((_, res) => {
-    metrics.answer(shown, false).then(
+    metrics.render(shown, false).then(
       ({ type, text }) => res.setHeader('Content-Type', type).end(text),
       () => res.destroy(),
     );

@@ -251,7 +251,10 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
         undefined,
       ]);
       const missing = executor.imagePull('no-such:7', [undefined]);
-      expect([await local.isHere(scope()), await missing.isHere(scope())]).toEqual([true, false]);
+      expect([await local.isPresent(scope()), await missing.isPresent(scope())]).toEqual([
+        true,
+        false,
+      ]);
       expect(await missing.refresh(scope())).toBe(false);
       expect(await missing.fetch(scope())).toMatch(/\w/);
     });

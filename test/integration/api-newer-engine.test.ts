@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { join } from 'node:path';
-import { askJson, engineHost } from '../../client/ask-daemon.ts';
+import { requestJson, engineHost } from '../../client/daemon-request.ts';
 import { EngineClient } from '../../engine/engine-client.ts';
 import { engineUsage } from '../../engine/engine-usage.ts';
 import { ask, FakeSwarm, type Front, startFront } from '../support/api.ts';
@@ -74,7 +74,7 @@ test.each([
   const client = new EngineClient(socket);
   await Promise.all([
     engineUsage(client),
-    askJson(engineHost(socket), { method: 'GET', path: '/nodes' }),
+    requestJson(engineHost(socket), { method: 'GET', path: '/nodes' }),
   ]);
   client.close();
   await other.stop();

@@ -69,7 +69,7 @@ function ours(CAConfig: object): string {
   const now = (): number => Date.now() + 5_000;
   const ca = {
     ...caTools(now),
-    externalAnswers: () => false,
+    externalResponds: () => false,
     externalCrossSign: () => undefined,
   };
   try {

@@ -25,7 +25,7 @@ import { opensslRoot } from '../unit/domain/managers/ca/helpers.ts';
 
 const tools = {
   ...caTools(Date.now),
-  externalAnswers: () => false,
+  externalResponds: () => false,
   externalCrossSign: () => undefined,
 };
 const keys = generateKeys();

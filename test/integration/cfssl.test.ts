@@ -4,7 +4,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { cfsslConnect } from '../../pki/adapters/cfssl.ts';
 import {
-  askExternalCa,
+  queryExternalCa,
   Authority,
   caTools,
   createCluster,
@@ -37,7 +37,7 @@ const identity = {
 const connect = cfsslConnect({
   identity: () => identity,
   timeoutMs: 60_000,
-  answerBytesMax: 256 * 1024,
+  responseBytesMax: 256 * 1024,
 });
 
 const closing: (() => void)[] = [];
@@ -76,8 +76,8 @@ describeIf.each(Object.keys(keyKinds) as KeyKind[])('cfssl with a root of %s', (
   test('signs the root that takes over from its own', async () => {
     const url = await started(root);
     const newRoot = caTools(nowMs).newRoot();
-    const question = { ask: 'cross-sign', rootPem: root.certPem, urls: [url], newRoot } as const;
-    const crossed = await askExternalCa(connect, question, nowMs);
+    const question = { kind: 'cross-sign', rootPem: root.certPem, urls: [url], newRoot } as const;
+    const crossed = await queryExternalCa(connect, question, nowMs);
     if (typeof crossed !== 'string') throw new Error('not signed');
     const chain = new Authority({
       clusterId,

@@ -4,7 +4,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { findCompose } from '../../compose/read/compose.ts';
-import { mapped } from '../../compose/translate/kept-fields.ts';
+import { mapped } from '../../compose/translate/supported-fields.ts';
 import { mtuOption } from '../../domain/model/network.ts';
 import { type Outcome, runProcess } from '../../lib/process.ts';
 import { letIn } from '../support/bus-clients.ts';

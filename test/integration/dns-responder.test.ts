@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { decode, encode, type Packet, streamDecode, streamEncode } from 'dns-packet';
 import type { NameSource } from '../../netplane/dns/ports.ts';
-import { askUpstreams } from '../../netplane/dns/forward.ts';
+import { queryUpstreams } from '../../netplane/dns/forward.ts';
 import { DnsResponder } from '../../netplane/dns/responder.ts';
 
 const host = '127.0.0.1';
@@ -171,7 +171,7 @@ test('no server is asked after the timeout, even if the process has stalled unti
   await once(silent, 'listening');
   const first = `${host}:${silent.address().port}`;
   const servers = [first, first, `${host}:${String(outside.portOf(host))}`];
-  const answer = askUpstreams({ servers, timeoutMs: 40 }, encode(question('example.org')), 'udp');
+  const answer = queryUpstreams({ servers, timeoutMs: 40 }, encode(question('example.org')), 'udp');
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
   expect(await answer).toBeUndefined();
 });

@@ -3,12 +3,12 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { planRotation } from '../../domain/managers/ca/plan-rotation.ts';
-import { CaInquiry } from '../../domain/managers/ca/questions.ts';
+import { ExternalCaCalls } from '../../domain/managers/ca/external-requests.ts';
 import { signingOf } from '../../domain/managers/ca/signing.ts';
 import { Store } from '../../domain/store/store.ts';
 import { cfsslConnect } from '../../pki/adapters/cfssl.ts';
 import {
-  askExternalCa,
+  queryExternalCa,
   Authority,
   caTools,
   createCluster,
@@ -47,7 +47,7 @@ const identity = {
 const connect = cfsslConnect({
   identity: () => identity,
   timeoutMs: 60_000,
-  answerBytesMax: 64 * 1024,
+  responseBytesMax: 64 * 1024,
 });
 const request = {
   nodeId: 'n1',
@@ -133,11 +133,11 @@ async function decideWithAnswers(
   cluster: Cluster,
   asked: Parameters<typeof changed>[1],
 ): Promise<Cluster> {
-  const inquiry = new CaInquiry(caTools(nowMs));
-  changed(cluster, asked, { ca: inquiry.asking(), now: nowMs() });
-  for (const question of inquiry.questions)
-    inquiry.answer(question, await askExternalCa(connect, question, nowMs));
-  return changed(cluster, asked, { ca: inquiry.knowing(), now: nowMs() });
+  const inquiry = new ExternalCaCalls(caTools(nowMs));
+  changed(cluster, asked, { ca: inquiry.recordingTools(), now: nowMs() });
+  for (const question of inquiry.requests)
+    inquiry.setResponse(question, await queryExternalCa(connect, question, nowMs));
+  return changed(cluster, asked, { ca: inquiry.replayingTools(), now: nowMs() });
 }
 
 /** The cluster once its only node has renewed. */
@@ -193,14 +193,14 @@ test('a CA that takes no strangers', async () => {
   const stranger = cfsslConnect({
     identity: () => ({ ...identity, certificatePem }),
     timeoutMs: 60_000,
-    answerBytesMax: 1024,
+    responseBytesMax: 1024,
   });
   await expect(stranger(root.certPem).post(url, '{}')).rejects.toThrow('external CA: ');
 });
 
 test('answers and time are bounded', async () => {
   const silent = await silentServer();
-  const hasty = cfsslConnect({ identity: () => identity, timeoutMs: 50, answerBytesMax: 1024 });
+  const hasty = cfsslConnect({ identity: () => identity, timeoutMs: 50, responseBytesMax: 1024 });
   const url = `https://127.0.0.1:${silent}/`;
   await expect(hasty(root.certPem).reach(url)).rejects.toThrow('timed out');
   await expect(hasty(root.certPem).post(url, '{}')).rejects.toThrow('external CA: ');

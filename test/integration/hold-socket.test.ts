@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { holdSocket } from '../../api/listeners/hold-socket.ts';
-import { askHost, socketHost } from '../../client/ask-daemon.ts';
+import { requestHost, socketHost } from '../../client/daemon-request.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-hold-'));
 const held = join(dir, 'docker.sock');
@@ -29,7 +29,7 @@ async function serve(answer: string): Promise<() => Promise<void>> {
 }
 /** On a connection of its own: one that is kept ends with the daemon. */
 const ask = async (): Promise<string> =>
-  String((await askHost(socketHost(held), { method: 'GET', path: '/' })).body);
+  String((await requestHost(socketHost(held), { method: 'GET', path: '/' })).body);
 
 test('a held socket outlives the daemon, and connections wait for the next one', async () => {
   release = await holdSocket(held, daemon);

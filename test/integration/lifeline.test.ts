@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, expect, test } from '@jest/globals';
 import type { NatsConnection } from 'nats';
-import { watchOver } from '../../bus/nats/lifeline.ts';
+import { watchForSilence } from '../../bus/nats/lifeline.ts';
 import { until } from '../support/engine.ts';
 
 const ends: (() => void)[] = [];
@@ -37,7 +37,7 @@ function watched(servers: readonly string[]) {
       return new Promise<void>((resolve) => void waiting.push(resolve));
     },
   } as unknown as NatsConnection;
-  const over = watchOver(
+  const over = watchForSilence(
     connection,
     () => servers,
     (server) => {

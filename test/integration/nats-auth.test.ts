@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { connect } from 'nats';
-import { keepEarlyRequests } from '../../bus/nats/auth.ts';
+import { bufferEarlyRequests } from '../../bus/nats/auth.ts';
 import type { BusConnection } from '../../bus/nats/bus.ts';
 import type { BusTls } from '../../bus/nats/dialer.ts';
 import { connectLink, type NatsLink } from '../../bus/nats/link.ts';
@@ -321,7 +321,7 @@ test('a starting manager keeps at most 32 requests, and answers them before they
     const link = await starting.link('auth');
     let arrived = 0;
     const keep = async (ids: readonly string[]) => {
-      const take = keepEarlyRequests(link);
+      const take = bufferEarlyRequests(link);
       const expected = arrived + ids.length;
       await link.connection().flush();
       const connected = Promise.all(ids.map((id) => starting.connect(id, 'worker')));

@@ -7,7 +7,7 @@ import {
   raftGroupOf,
   testedServers,
 } from '../../bus/nats/accelerator.ts';
-import { askServers, leads, metaGroup } from '../../bus/nats/jsz.ts';
+import { queryServers, leads, metaGroup } from '../../bus/nats/jsz.ts';
 import type { NatsLink } from '../../bus/nats/link.ts';
 import { NatsLogGroup } from '../../bus/nats/log-group.ts';
 import {
@@ -18,7 +18,7 @@ import {
   stepDownStream,
   unsettledReason,
 } from '../../bus/nats/membership.ts';
-import { decodeVoteAnswer, encodeVoteRequest } from '../../bus/nats/raft-probe.ts';
+import { decodeVoteResponse, encodeVoteRequest } from '../../bus/nats/raft-probe.ts';
 import { type AppendOutcome, BusError } from '../../bus/ports.ts';
 import { publicKeyPin } from '../../pki/mod.ts';
 import { systemClock } from '../../lib/clock.ts';
@@ -71,7 +71,7 @@ class Writer {
 
 const untilServers = (system: NatsLink, count: number): Promise<void> =>
   until(
-    async () => (await askServers(system, 2, 500)).length === count,
+    async () => (await queryServers(system, 2, 500)).length === count,
     5_000,
     `${count} to answer`,
   );
@@ -192,10 +192,10 @@ describe('three managers', () => {
     for (const name of [group ?? '', metaGroup]) {
       const subject = `$NRG.V.${name}`;
       const answers = await member.system.requestMany(subject, encodeVoteRequest(0n), 4, 500);
-      const votes = answers.map(({ data }) => decodeVoteAnswer(data));
+      const votes = answers.map(({ data }) => decodeVoteResponse(data));
       expect(new Set(votes.map((vote) => vote?.peer))).toEqual(peers);
       expect(new Set(votes.map((vote) => vote?.term)).size).toBe(1);
-      const servers = await askServers(member.system, 3, 1_000);
+      const servers = await queryServers(member.system, 3, 1_000);
       expect(servers.filter((server) => leads(server, name))).toHaveLength(1);
     }
     const ordinary = member.log.requestMany(`$NRG.V.${group}`, encodeVoteRequest(0n), 4, 200);
@@ -301,9 +301,9 @@ describe('three managers', () => {
         complaint,
       );
     const alone = async (intruder: Member): Promise<void> => {
-      expect(await askServers(intruder.system, 4, 300)).toHaveLength(1);
+      expect(await queryServers(intruder.system, 4, 300)).toHaveLength(1);
       for (const { system } of cluster.members)
-        expect(await askServers(system, 4, 300)).toHaveLength(3);
+        expect(await queryServers(system, 4, 300)).toHaveLength(3);
     };
     // they dial it, and it dials them
     await trust([itsRoute], []);
@@ -373,7 +373,7 @@ describe('two managers', () => {
     // nats-server says that it is done, and then closes the routes: what is asked in between still finds them
     await untilServers(system, 1);
     await until(() => refusals(member) > refused, 5_000, 'the other to come back, in vain');
-    expect(await askServers(system, 2, 500)).toHaveLength(1);
+    expect(await queryServers(system, 2, 500)).toHaveLength(1);
     await server.reload(options.tls, options.cluster);
     await untilServers(system, 2);
     await settled(member, 2);
@@ -405,7 +405,7 @@ describe('a server that is taken out of the group while it is away', () => {
     const copies = async (): Promise<readonly string[]> =>
       (await healthOf(staying, 3)).copies.map(({ server }) => server);
     const isHeard = async (): Promise<boolean> =>
-      (await healthOf(staying, 3)).answered.includes(away.server.name);
+      (await healthOf(staying, 3)).responded.includes(away.server.name);
     await until(isHeard, 10_000, 'it to be back');
     await until(
       async () => !(await copies()).includes(away.server.name),

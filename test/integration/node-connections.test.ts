@@ -18,8 +18,8 @@ beforeAll(async () => {
   const system = await bus.link('system');
   new NodeConnections({
     system,
-    limitedOf: (user) => (user.startsWith('worker') ? {} : undefined),
-    tell: () => Promise.resolve(),
+    limitedUserOf: (user) => (user.startsWith('worker') ? {} : undefined),
+    notify: () => Promise.resolve(),
     report: (event, fields) => reports.push({ event, ...fields }),
   }).watch();
   await system.connection().flush();

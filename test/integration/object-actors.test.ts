@@ -2,7 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { type AnyActorRef, createActor, waitFor } from 'xstate';
-import { socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
 import { Maintenance, ManagerAccess } from '../../workflows/node/maintenance.ts';
 import { untilRunning } from '../../workflows/recovery/services.ts';

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import * as v from 'valibot';
-import { socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
 import {
   type BusOperation,

@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer, request } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/daemon-request.ts';
 import { expectedReads } from '../../compose/plan/read-ahead.ts';
 import { rehearse } from '../../compose/submit/submission.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
 import type { RecoveryStatus } from '../../domain/model/api-recovery.ts';
-import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { fullTest } from '../support/full-test.ts';
 import { BackupNode } from '../support/backup-node.ts';
@@ -58,7 +58,7 @@ test('enable backs up the state, the images and the volumes, and restarts nothin
 });
 
 test('the password that workers receive does not open the state', async () => {
-  const { repositoryId, stateKey } = recoveryFileIn(readFileSync(file, 'utf8'));
+  const { repositoryId, stateKey } = parseRecoveryFile(readFileSync(file, 'utf8'));
   const state = `_state-${repositoryId}`;
   await expect(node.restic(state, 'restic snapshots')).rejects.toThrow('wrong password');
   expect(await node.restic(state, 'restic snapshots', stateKey)).toContain('complete');
@@ -126,7 +126,7 @@ fullTest('new storage settings outdate the file until it is written again', asyn
 fullTest('an earlier state is read with the latest password of the volumes', async () => {
   const read = (before: number) =>
     readState(
-      recoveryFileIn(readFileSync(file, 'utf8')),
+      parseRecoveryFile(readFileSync(file, 'utf8')),
       { path: 'restic', launch: unconfined },
       before,
     );

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { readState } from '../../workflows/recovery/read-backups.ts';
-import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import { launch } from '../../storage/volumes/programs.ts';
 import { BackupNode } from '../support/backup-node.ts';
 import { builtEntry } from '../support/daemon.ts';
@@ -99,7 +99,7 @@ describe.each(releasesOfTier(releases.slice(releases.indexOf(firstWithBackups)))
 
     test('its recovery file opens its backup of the state', async () => {
       const saved = await readState(
-        recoveryFileIn(readFileSync(file, 'utf8')),
+        parseRecoveryFile(readFileSync(file, 'utf8')),
         {
           path: 'restic',
           launch: (command, { scope, env = {} }) => launch(command, { scope, env }),

@@ -109,7 +109,7 @@ test.each([
   ['list', 'cannot unmarshal array'],
   ['notBase64', 'illegal base64 data'],
   ['number', 'cannot unmarshal number'],
-  ['endless', `the response is larger than ${limits.pluginAnswerBytesMax} bytes`],
+  ['endless', `the response is larger than ${limits.pluginResponseBytesMax} bytes`],
   ['cut', 'aborted'],
 ])('a response that is bad (%s) is an error without the content', async (name, text) => {
   const error = await fetch('vault', name).catch((failure: unknown) => failure as Error);

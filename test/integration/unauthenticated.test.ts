@@ -32,7 +32,7 @@ async function fullBus() {
 
 test('mute connections fill the server, and go by who holds most; a node gets in', async () => {
   const { bus, events, strangers, port } = await fullBus();
-  expect(await strangers.look()).toBe(0);
+  expect(await strangers.closeExcess()).toBe(0);
   const few = new Mutes(port, '127.0.0.3', 20);
   const many = new Mutes(port, '127.0.0.2', 1_200);
   ends.push(
@@ -46,7 +46,7 @@ test('mute connections fill the server, and go by who holds most; a node gets in
   // in which words depends on how far the client has come when the server closes
   await expect(connectRaw(port, bus.pki.identity('w0', 'worker'))).rejects.toThrow();
   const before = few.open;
-  const gone = await strangers.look();
+  const gone = await strangers.closeExcess();
   expect(gone).toBeGreaterThan(500);
   await until(() => many.open <= 80, 5_000, 'the connections to be closed');
   expect([before, few.open]).toEqual([20, 20]);
@@ -58,7 +58,7 @@ test('mute connections fill the server, and go by who holds most; a node gets in
     },
   ]);
   await bus.connect('w1', 'worker');
-  expect(await strangers.look()).toBe(0);
+  expect(await strangers.closeExcess()).toBe(0);
 });
 
 test('against connections that come again and again, too', async () => {
@@ -87,8 +87,8 @@ test('the server is not asked while the host has too few sockets for a surplus',
   await mutes.hold(200);
   mutes.rest();
   const before = requests();
-  expect([await within(1_000_000).look(), requests()]).toEqual([0, before]);
-  expect(await within(100).look()).toBeGreaterThan(0);
+  expect([await within(1_000_000).closeExcess(), requests()]).toEqual([0, before]);
+  expect(await within(100).closeExcess()).toBeGreaterThan(0);
 });
 
 test('a daemon keeps its bus port open', async () => {
@@ -97,7 +97,7 @@ test('a daemon keeps its bus port open', async () => {
   await pair.manager.mustDocker('swarm', 'init');
   const mutes = new Mutes(pair.manager.busPort, '127.0.0.2', 2_000);
   ends.push(() => mutes.end());
-  await mutes.hold(limits.busStrangersMax + 500);
+  await mutes.hold(limits.busUnauthenticatedMax + 500);
   const isSeen = (): boolean => pair.manager.log().includes('"strangers_refused"');
   await until(isSeen, 10_000, 'too many to be noticed');
   await pair.join();

@@ -6,7 +6,7 @@ import type Docker from 'dockerode';
 import { containerName, type Task } from '../../domain/model/objects.ts';
 import type { Mount } from '../../domain/model/spec.ts';
 import { anonymousVolumeName } from '../../domain/spec/labels/volume.ts';
-import { withKeptVolumes } from '../../engine/docker-volumes.ts';
+import { withPersistentVolumes } from '../../engine/docker-volumes.ts';
 import { asBody, EngineClient } from '../../engine/engine-client.ts';
 import { checkTaskVolumes } from '../../engine/task-volumes.ts';
 import { type Engine, loadImages, SLEEP, startEngine } from '../support/engine.ts';
@@ -28,7 +28,7 @@ const serviceLabels: Task['serviceLabels'] = { 'natswarm.volumes.anonymous': 'ke
 const taskOf = (serviceId: string, slot = 1): Task =>
   ({ id: 'task', serviceId, serviceName: serviceId, slot, nodeId: 'node', serviceLabels }) as Task;
 const kept = (task: Task): Promise<readonly Mount[]> =>
-  withKeptVolumes(client.docker, task, [], anonymous);
+  withPersistentVolumes(client.docker, task, [], anonymous);
 
 async function create(task: Task, Mounts: readonly Mount[], script = ''): Promise<string> {
   const Labels = {

@@ -1,7 +1,7 @@
 // What there is no room for on the managers' disks waits or is refused: what nodes say before what users do.
 
 import { expect, test } from '@jest/globals';
-import type { Room } from '../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../domain/common/disk-space.ts';
 import type { Outcome } from './check/acknowledged.ts';
 import { drawOptions } from './options.ts';
 import { boot } from './world/boot.ts';
@@ -34,9 +34,9 @@ const statesOf = (cluster: Cluster, name: string): string[] =>
   [...cluster.audit.store.tasksOfService(idOf(cluster, name) ?? '')].map((t) => t.status.state);
 
 /** The heartbeats tell it to the leader. */
-async function set(cluster: Cluster, ...rooms: readonly Room[]): Promise<void> {
+async function set(cluster: Cluster, ...rooms: readonly FreeSpaceLevel[]): Promise<void> {
   for (const [i, room] of rooms.entries())
-    (cluster.managers[i] as { diskRoom: Room }).diskRoom = room;
+    (cluster.managers[i] as { diskRoom: FreeSpaceLevel }).diskRoom = room;
   await cluster.run(2_000);
 }
 

@@ -27,7 +27,7 @@ export class Nemesis {
     log.faults = {
       delayMs: options.logDelayMs,
       lostRequests: rate,
-      lostAnswers: rate,
+      lostResponses: rate,
       falseRefusals: rate,
       lostTails: rate,
     };

@@ -40,7 +40,7 @@ describe('faults', () => {
   const faulty: LogFaults = {
     delayMs: [0, 1_200],
     lostRequests: 0.1,
-    lostAnswers: 0.1,
+    lostResponses: 0.1,
     falseRefusals: 0.1,
     lostTails: 0.3,
   };
@@ -84,7 +84,7 @@ describe('faults', () => {
     };
     expect(await append({ lostRequests: 1 })).toBe('unknown');
     expect(log.last).toBe(0);
-    expect(await append({ lostAnswers: 1 })).toBe('unknown');
+    expect(await append({ lostResponses: 1 })).toBe('unknown');
     expect(log.last).toBe(1);
     expect(await append({ falseRefusals: 1 })).toBe('unknown');
     expect(log.last).toBe(2);

@@ -12,7 +12,7 @@ import { isFull, sample } from '../support/tier.ts';
 /** Clients make and remove networks, and services on them. */
 const networked = (options: SimOptions): SimOptions => ({ ...options, networksMax: 3 });
 
-const take = Reflect.get(LocalTable.prototype, 'take') as LocalTable['take'];
+const take = Reflect.get(LocalTable.prototype, 'take') as LocalTable['applyChange'];
 function takeOnly(this: LocalTable, { put: rows }: Parameters<typeof take>[0]): void {
   take.call(this, { put: rows, remove: [] });
 }
@@ -50,7 +50,7 @@ if (isFull)
       [
         'a node that keeps tasks that have ended',
         'tables',
-        () => replaceMethods(LocalTable.prototype, { take: takeOnly }),
+        () => replaceMethods(LocalTable.prototype, { applyChange: takeOnly }),
       ],
     ])('%s', async (_, rule, bug) => {
       let failure: Error | undefined;

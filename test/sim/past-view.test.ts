@@ -1,13 +1,13 @@
 // The dashboard's past view against what its live page showed, at random moments of a simulated swarm.
 
 import { expect, test } from '@jest/globals';
-import { EventFeed, type PlacedEvent, toldEvent } from '../../api/clients/event-feed.ts';
-import type { PastPage, PastQuestion } from '../../api/watch/past.ts';
+import { EventFeed, type PlacedEvent, toClientEvent } from '../../api/clients/event-feed.ts';
+import type { PastPage, PastEventsQuery } from '../../api/watch/past.ts';
 import { Picture } from '../../api/watch/picture.ts';
 import { historiesAround } from '../../api/watch/rewind/history.ts';
 import { stateAt } from '../../api/watch/rewind/state.ts';
-import type { PastState, TroubleRow } from '../../api/watch/rows.ts';
-import { troubleRow } from '../../api/watch/troubles.ts';
+import type { PastState, ProblemRow } from '../../api/watch/rows.ts';
+import { problemRow } from '../../api/watch/problems.ts';
 import { signOf } from '../../dashboard/model/verdict.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { problems } from '../../domain/monitoring/problems/problems.ts';
@@ -85,16 +85,21 @@ class Swarm {
     const troubles = problems({ view }, at)
       // events do not record that a node is flapping
       .filter(({ severity, kind }) => severity !== 'notice' && kind !== 'node-resting')
-      .map((problem) => troubleRow(problem, picture.numbers));
+      .map((problem) => problemRow(problem, picture.numbers));
     return { ...structuredClone(picture.whole), at, troubles };
   }
 
   async past(at: number): Promise<PastState> {
-    const read = async ({ since, isWanted }: PastQuestion): Promise<PastPage> => {
+    const read = async ({ since, isWanted }: PastEventsQuery): Promise<PastPage> => {
       const events = this.#events.filter(
         (one) => one.at >= since && isWanted(one.kind, one.action, one),
       );
-      return { events: events.map(toldEvent), next: { after: 0 }, isMore: false, isWhole: true };
+      return {
+        events: events.map(toClientEvent),
+        next: { after: 0 },
+        isMore: false,
+        isWhole: true,
+      };
     };
     const times = { at, now: this.cluster.wallNow() };
     return stateAt(this.cluster.audit.store, await historiesAround(at, read), times, noRest);
@@ -192,7 +197,7 @@ test.each(seeds)('seed %i: the past view shows what the live page showed', async
     }
     expect(moments.some(({ troubles }) => troubles.length > 0)).toBe(true);
     // a removed service's mounts are unknown, and with them the problems of its volume
-    const isKnown = ({ kind, title }: TroubleRow): boolean =>
+    const isKnown = ({ kind, title }: ProblemRow): boolean =>
       !kind.startsWith('volume') ||
       cluster.audit.store.serviceByName(title.replace('volume ', '')) !== undefined;
     const compared = ({ troubles, ...state }: PastState) => [

@@ -5,7 +5,7 @@ import { releaseView } from '../../api/view/release.ts';
 import { limits } from '../../domain/common/limits.ts';
 import type { Service } from '../../domain/model/objects.ts';
 import type { Release } from '../../domain/model/release.ts';
-import { listedOf } from '../../domain/releases/history.ts';
+import { numberedReleasesOf } from '../../domain/releases/history.ts';
 import { replicas } from '../unit/domain/orchestration/planners/world.ts';
 import { service } from '../unit/domain/releases/world.ts';
 import { drawOptions } from './options.ts';
@@ -18,7 +18,7 @@ const image = 'steady:2';
 const searchMs = limits.imageSearchMs / 2;
 let cluster: Cluster;
 
-const release = (): Release => listedOf(cluster.audit.store, 'shop').at(-1) as Release;
+const release = (): Release => numberedReleasesOf(cluster.audit.store, 'shop').at(-1) as Release;
 const finish = (): Promise<unknown> => cluster.run(300_000, () => release().outcome !== 'running');
 const runningOn = (): readonly string[] =>
   [...cluster.audit.store.list('task')].flatMap(({ status, nodeId, spec }) =>

@@ -1,7 +1,7 @@
 // Releases whose leader is killed, and the size of a long history.
 
 import { expect, test } from '@jest/globals';
-import { fetchingOf, listedOf, unfinishedOf } from '../../domain/releases/history.ts';
+import { fetchingOf, numberedReleasesOf, unfinishedOf } from '../../domain/releases/history.ts';
 import { ofKinds } from '../../domain/store/kinds/table.ts';
 import { hasWholeSweeps, range } from '../support/tier.ts';
 import { file, service, Shop, withFiles } from '../unit/domain/releases/world.ts';
@@ -73,7 +73,7 @@ async function killedAt(step: number, image: string): Promise<boolean> {
   await cluster.run(30_000);
   await cluster.run(900_000, () => isSettled(cluster));
   const running = [...audit.store.list('task')].filter(({ status }) => status.state === 'running');
-  const { outcome } = listedOf(audit.store, 'shop')[1] ?? {};
+  const { outcome } = numberedReleasesOf(audit.store, 'shop')[1] ?? {};
   // a leader that is killed before the first record may never have got the request
   expect(outcome ?? (step === 0 && 'unsubmitted')).toMatch(
     new RegExp(`${outcomes[image]}|unsubmitted`),
@@ -116,7 +116,7 @@ test('a release fails whole if another service takes one of its names during the
   await cluster.run(60_000, () => store.count('service') === 2);
   for (const { engine } of cluster.hosts) engine.resume();
   await cluster.run(60_000, () => isSettled(cluster));
-  expect(listedOf(store, 'shop')[1]).toMatchObject({
+  expect(numberedReleasesOf(store, 'shop')[1]).toMatchObject({
     outcome: 'failed',
     failure: { what: 'was refused' },
   });

@@ -2,7 +2,7 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Fields } from '../../compose/translate/kept-fields.ts';
+import type { Fields } from '../../compose/translate/supported-fields.ts';
 import { SLEEP } from '../support/engine.ts';
 
 type ByName<T> = Readonly<Record<string, T>>;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { LogOptions } from '../../actors/agent/ports/executor.ts';
 import type { ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../../actors/byte-stream.ts';
-import type { MeantImages } from '../../actors/manager/remote/image-names.ts';
+import type { ResolvedImages } from '../../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../../actors/manager/remote/images.ts';
 import type { LogItem, NodeAway } from '../../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../../actors/manager/remote/task-logs.ts';
@@ -23,7 +23,7 @@ import { newestLevel } from '../../domain/store/format/levels.ts';
 import type { LogStatus } from '../../domain/managers/membership/log-status.ts';
 import type { InitRequest, JoinRequest } from '../../domain/managers/membership/requests.ts';
 import type { Cluster, Network, Node, Service, Task } from '../../domain/model/objects.ts';
-import type { AttachAsk } from '../../domain/orchestration/network/attachable.ts';
+import type { AttachRequest } from '../../domain/orchestration/network/attachable.ts';
 import { type RealUse, unknownUse } from '../../domain/orchestration/scheduler/real-use.ts';
 import { clusterDefaults } from '../../domain/spec/cluster.ts';
 import { convertServiceSpec } from '../../domain/spec/service.ts';
@@ -235,7 +235,7 @@ export class FakeSwarm implements LocalSwarm {
     if (this.state !== 'active') return Promise.reject(daemonFault('Unavailable', notManager));
     return Promise.resolve(this.store);
   }
-  async attach(ask: AttachAsk): Promise<ContainerPlace> {
+  async attach(ask: AttachRequest): Promise<ContainerPlace> {
     await this.command('attach', ask);
     const endpoint = { address: '10.0.9.7', mac: '02:42:0a:00:09:07', isGateway: true };
     return {
@@ -273,7 +273,7 @@ export class FakeSwarm implements LocalSwarm {
   pruneImages(ids: readonly string[]): Promise<readonly ImagesOfNode[]> {
     return this.images(ids);
   }
-  async imagesMeant(image: string): Promise<MeantImages> {
+  async resolveLocalImages(image: string): Promise<ResolvedImages> {
     return {
       images: image === 'built:1' ? [{ platform: 'linux/amd64', key: 'a', id: 'sha256:a' }] : [],
       silent: [],

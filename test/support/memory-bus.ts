@@ -1,5 +1,5 @@
 import { decodeBody } from '../../bus/codec.ts';
-import { encodeAnswer, encodeMessage } from '../../bus/message.ts';
+import { encodeResponse, encodeMessage } from '../../bus/message.ts';
 import {
   type Bus,
   BusError,
@@ -116,7 +116,7 @@ export class MemoryBus implements Bus {
       this.#waiting.add(fail);
       const reply = (answer: unknown): void => {
         const copy = decodeBody(
-          encodeAnswer(subject, answer, 'msgpack', () => undefined),
+          encodeResponse(subject, answer, 'msgpack', () => undefined),
           'msgpack',
         );
         this.#hub.later(() => {

@@ -1,6 +1,6 @@
 // `natswarm migrate` on test hosts whose engines run Docker's swarm mode.
 
-import { socketHost } from '../../client/ask-daemon.ts';
+import { socketHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
 import { builtEntry } from './daemon.ts';
 import { type CommandResult, until } from './engine.ts';

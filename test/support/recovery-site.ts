@@ -7,7 +7,7 @@ import { readdirSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import { BASH, imageArchive, SLEEP, until } from './engine.ts';
 import type { Laptop } from './hosts/laptop.ts';
 import { must } from './hosts/processes.ts';
@@ -80,7 +80,7 @@ export class Bucket {
 
   /** Makes the repositories of the laptop's recovery.json open at once. Their passwords and contents stay. */
   async cheapenKeys(): Promise<void> {
-    const { stateKey } = recoveryFileIn(await this.#hosts.laptop.must('cat', 'recovery.json'));
+    const { stateKey } = parseRecoveryFile(await this.#hosts.laptop.must('cat', 'recovery.json'));
     for (const path of await this.#keyFiles())
       await this.#replaceKey(path, path.startsWith('_state') ? stateKey : password);
   }

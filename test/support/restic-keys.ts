@@ -4,7 +4,7 @@
 import { createCipheriv, createHash, scryptSync } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 
 interface KeyFile {
   readonly N: number;
@@ -61,7 +61,7 @@ export function cheapKey(
 export function cheapenKeys(dir: string, password: string, recoveryFile = ''): void {
   for (const name of readdirSync(dir).filter((one) => !one.startsWith('.'))) {
     const own = name.startsWith('_state')
-      ? recoveryFileIn(readFileSync(recoveryFile, 'utf8')).stateKey
+      ? parseRecoveryFile(readFileSync(recoveryFile, 'utf8')).stateKey
       : password;
     const [keys, draft] = [join(dir, name, 'keys'), join(dir, name, 'draft')];
     for (const old of readdirSync(keys)) {

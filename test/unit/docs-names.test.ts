@@ -53,10 +53,10 @@ describe('subjects of the bus', () => {
     subjects.event('<kind>', '<stack>', '<name>', '<action>'),
     ...verbsOf('ActorVerb').map((verb) => subjects.actor('<client>', '<actor>', verb as 'send')),
     subjects.actorTree('<client>'),
-    subjects.asked('<client>', '<actor>', '<verb>' as 'get'),
-    subjects.askedTree('<client>'),
-    subjects.put(subjects.asked('<client>', '<actor>', '<verb>' as 'get')).subject,
-    subjects.answer('<client>', '<relay>', '<number>'),
+    subjects.actorRequest('<client>', '<actor>', '<verb>' as 'get'),
+    subjects.actorTreeRequest('<client>'),
+    subjects.forwardTarget(subjects.actorRequest('<client>', '<actor>', '<verb>' as 'get')).subject,
+    subjects.actorResponse('<client>', '<relay>', '<number>'),
   ];
   const isSubject = (name: string): boolean =>
     built.includes(name) ||

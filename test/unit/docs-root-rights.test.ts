@@ -1,12 +1,12 @@
 // Generates the list of root-equivalent permissions in docs/security.md. Run with UPDATE_DOCS=1 to rewrite it.
 
 import { expect, test } from '@jest/globals';
-import { rootRights } from '../../domain/interface/clients/rights.ts';
+import { rootPermissions } from '../../domain/interface/clients/permissions.ts';
 import { generatedPage, readProjectFile } from '../support/project-files.ts';
 
 const marker =
-  '<!-- Generated from domain/interface/clients/rights.ts by: UPDATE_DOCS=1 npx jest test/unit/docs-root-rights -->';
-const words = rootRights.map((word) =>
+  '<!-- Generated from domain/interface/clients/permissions.ts by: UPDATE_DOCS=1 npx jest test/unit/docs-root-rights -->';
+const words = rootPermissions.map((word) =>
   ['service', 'stack'].includes(word) ? `${word}:NAME` : word,
 );
 

@@ -11,7 +11,7 @@ import {
   UnauthenticatedConnections,
   type UnauthenticatedOptions,
 } from '../../bus/nats/unauthenticated.ts';
-import { askExternalCa } from '../../pki/external-ca.ts';
+import { queryExternalCa } from '../../pki/external-ca.ts';
 import { ActorChild } from '../../supervisors/child.ts';
 import { Registry } from '../../supervisors/registry.ts';
 import { runUntil } from '../../simulation/drive.ts';
@@ -46,7 +46,7 @@ test('an append to the log', async () => {
 
 test.each(['', 'host:port', '127.0.0.1:99999'])('the question who listens at %j', async (route) => {
   const group = new NatsLogGroup({} as ConstructorParameters<typeof NatsLogGroup>[0]);
-  expect(await group.answers(route)).toBe(false);
+  expect(await group.isListening(route)).toBe(false);
 });
 
 test('the count of connections without a certificate', async () => {
@@ -65,13 +65,13 @@ test('the count of connections without a certificate', async () => {
 test('questions to external CAs whose client cannot be made', async () => {
   const question = { rootPem: '', urls: ['https://ca'] } as const;
   const ask = (more: object) =>
-    askExternalCa(
+    queryExternalCa(
       fail,
-      { ...question, ...more } as unknown as Parameters<typeof askExternalCa>[1],
+      { ...question, ...more } as unknown as Parameters<typeof queryExternalCa>[1],
       Date.now,
     );
-  expect(await ask({ ask: 'answers' })).toBe(false);
-  expect(await ask({ ask: 'cross-sign', newRoot: { certPem: '', keyPem: '' } })).toBeUndefined();
+  expect(await ask({ kind: 'reachable' })).toBe(false);
+  expect(await ask({ kind: 'cross-sign', newRoot: { certPem: '', keyPem: '' } })).toBeUndefined();
 });
 
 test('the end of an actor whose effects fail to end', async () => {

@@ -10,12 +10,12 @@ import { Replica } from '../../actors/manager/replica/replica.ts';
 import { FileJournal } from '../../bus/journal/journal.ts';
 import type { Journal, LogRecord } from '../../bus/ports.ts';
 import { Allocator } from '../../domain/orchestration/allocator/allocator.ts';
-import { levelBefore, levelOf } from '../../domain/store/format/levels.ts';
+import { levelOfUnversioned, levelOf } from '../../domain/store/format/levels.ts';
 import { planNode } from '../../domain/orchestration/planners/plan-node.ts';
 import { planService } from '../../domain/orchestration/planners/plan-service.ts';
 import { Scheduler } from '../../domain/orchestration/scheduler/schedule.ts';
 import type { Change } from '../../domain/store/changes.ts';
-import { tasksWithKept } from '../../domain/store/evidence.ts';
+import { tasksWithEvidence } from '../../domain/store/evidence.ts';
 import type { Store } from '../../domain/store/store.ts';
 import { projectRoot } from '../support/project-files.ts';
 import { recordedReleases, releases } from '../support/releases.ts';
@@ -122,7 +122,7 @@ test.each(Object.entries(digests))('the log of %s', async (version, digest) => {
   }
   expect(digestOf(store)).toBe(digest);
   const release = recordedReleases.find(({ commit }) => commit === version);
-  expect(levelOf(store.cluster())).toBe(release?.level ?? levelBefore);
+  expect(levelOf(store.cluster())).toBe(release?.level ?? levelOfUnversioned);
   // the swarm had settled, and an upgrade leaves it alone
   expect(planned(store, replica.at)).toEqual([]);
   expect(scheduler.pass(store, { now: replica.at }).changes).toEqual([]);
@@ -132,6 +132,6 @@ test('the failed task that 0.7.0 has kept is listed with its service', async () 
   const { replica, records } = await recordedBy('a0ca1ec2');
   for (const record of records) replica.accept(record);
   const { store } = replica;
-  const [kept] = tasksWithKept(store, store.serviceByName('looping')?.id ?? '');
+  const [kept] = tasksWithEvidence(store, store.serviceByName('looping')?.id ?? '');
   expect(kept).toMatchObject({ isEvidence: true, status: { state: 'failed' } });
 });

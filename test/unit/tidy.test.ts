@@ -95,7 +95,7 @@ test('api/ and storage/ call the engine through engine/, except to forward a cli
 
 test('a feature level has a constant only until the floor reaches it', () => {
   // The newest level is the floor until a release adds one.
-  const { floorLevel, levelBefore: _, newestLevel: __, ...others } = levels;
+  const { floorLevel, levelOfUnversioned: _, newestLevel: __, ...others } = levels;
   const reached = Object.entries(others).filter(
     ([, value]) => typeof value === 'number' && value <= floorLevel,
   );

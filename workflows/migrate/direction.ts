@@ -17,8 +17,8 @@ export const reverseFlags = ` --from ${defaultHost} --host unix://${dockerSocket
 export async function directionOf(old: DaemonHost, target: DaemonHost): Promise<Direction> {
   // This is checked without a request, because nothing may be listening after an interruption.
   if (isTakenSocket(old) && !target.url.endsWith(movedSocket)) return 'left';
-  if (!(await runsNatswarm(new Client(old).ask))) return 'forward';
-  if (isTakenSocket(target) || !(await runsNatswarm(new Client(target).ask))) return 'back';
+  if (!(await runsNatswarm(new Client(old).sendRequest))) return 'forward';
+  if (isTakenSocket(target) || !(await runsNatswarm(new Client(target).sendRequest))) return 'back';
   if (isDockerSocket(old.url) || old.from !== '--from') return 'left';
   if (isDockerSocket(target.url))
     throw new Error(`natswarm serves ${target.url}; specify Docker Engine’s socket with --host`);

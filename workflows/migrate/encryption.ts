@@ -1,6 +1,6 @@
 // Checks and configures the new swarm's encryption. Docker's gossip occupies the tunnel's port, so the paths between nodes can be probed
 // only after a node has left the old swarm.
-import { type Ask, callsOver } from '../../client/client.ts';
+import { type SendRequest, callsOver } from '../../client/client.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
@@ -28,34 +28,38 @@ export async function requireWireguard(name: string, isFirst: boolean): Promise<
 }
 
 /** Applies `--no-encrypt` to the swarm that this node has created. */
-export async function optOut(ask: Ask): Promise<void> {
-  const obstacle = optOutObstacle(await membersAt(ask));
-  if (obstacle !== undefined && (await isSwarmEncrypted(ask))) throw new Error(obstacle);
-  await callsOver(ask)('encryption.set', { off: true });
+export async function optOut(sendRequest: SendRequest): Promise<void> {
+  const obstacle = optOutObstacle(await membersAt(sendRequest));
+  if (obstacle !== undefined && (await isSwarmEncrypted(sendRequest))) throw new Error(obstacle);
+  await callsOver(sendRequest)('encryption.set', { off: true });
   progress('The new swarm does not encrypt overlay traffic.');
 }
 
 /** Probes the tunnels between the ready nodes of an encrypted swarm, and prints their problems. Resolves with whether there are none. */
-export async function checkTunnels(ask: Ask): Promise<boolean> {
+export async function checkTunnels(sendRequest: SendRequest): Promise<boolean> {
   let lines: readonly string[] = [];
-  const onceOpen = async (): Promise<true | undefined> => {
-    lines = await tunnelProblems(ask).catch((error: unknown) => [`  ${userMessage(error)}`]);
+  const checkOpen = async (): Promise<true | undefined> => {
+    lines = await tunnelProblems(sendRequest).catch((error: unknown) => [
+      `  ${userMessage(error)}`,
+    ]);
     return lines.length === 0 || undefined;
   };
-  await waitFor('the check of the encrypted tunnels', onceOpen, settleS).catch((error: unknown) => {
-    if (!(error instanceof WaitTimeout)) throw error;
-  });
+  await waitFor('the check of the encrypted tunnels', checkOpen, settleS).catch(
+    (error: unknown) => {
+      if (!(error instanceof WaitTimeout)) throw error;
+    },
+  );
   if (lines.length === 0) return true;
   const heading = 'The encrypted tunnels failed their check. Fix this before you continue:';
-  const wayOut = '  → Or run "natswarm swarm encrypt --off" to continue without encryption.';
-  progress([heading, ...lines, wayOut].join('\n'));
+  const alternative = '  → Or run "natswarm swarm encrypt --off" to continue without encryption.';
+  progress([heading, ...lines, alternative].join('\n'));
   return false;
 }
 
-async function tunnelProblems(ask: Ask): Promise<readonly string[]> {
-  const nodes = await membersAt(ask);
+async function tunnelProblems(sendRequest: SendRequest): Promise<readonly string[]> {
+  const nodes = await membersAt(sendRequest);
   const ready = new Set(nodes.filter(({ Status }) => Status.State === 'ready').map(({ ID }) => ID));
-  if (ready.size < 2 || !(await isSwarmEncrypted(ask))) return [];
-  const { Problems } = await callsOver(ask)('encryption.check', {});
+  if (ready.size < 2 || !(await isSwarmEncrypted(sendRequest))) return [];
+  const { Problems } = await callsOver(sendRequest)('encryption.check', {});
   return problemLines(Problems.filter(({ NodeIDs }) => NodeIDs.every((id) => ready.has(id))));
 }

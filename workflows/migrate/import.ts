@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
@@ -16,31 +16,35 @@ import { labelNodes } from './nodes.ts';
 import { idsOf, managerInfo } from './read.ts';
 import { heldSpec } from './roles.ts';
 import { readSecret, removeSecrets, secretPath } from './secret-files.ts';
-import { type Moved, type MovedFile, withIds } from './translate.ts';
+import { type SwarmExport, type MovedFile, withIds } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 
 /** Creates the exported objects that the swarm lacks, and returns messages for those that failed. It is safe to repeat. */
 export async function importSwarm(host: DaemonHost, dir: string): Promise<readonly string[]> {
   const moved = readExport(dir);
-  const { ask } = new Client(host);
+  const { sendRequest } = new Client(host);
   await managerInfo(host);
-  const cluster = await ask<ApiCluster>('GET', '/swarm');
+  const cluster = await sendRequest<ApiCluster>('GET', '/swarm');
   if (cluster.ID === moved.Cluster.ID)
     throw new Error(
       `${host.url} (${host.from}) is in the swarm that was exported: name a manager of the new one with --host`,
     );
   const Spec = merged(cluster.Spec, moved.Cluster.Spec);
   if (!sameData(Spec, cluster.Spec))
-    await ask('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
+    await sendRequest('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
   // Show the key before the secret files are deleted: a restarted manager needs it to open their only remaining copy.
-  if (moved.Cluster.Spec.EncryptionConfig?.AutoLockManagers) await showUnlockKey(ask);
-  await labelNodes(ask, moved.Nodes);
+  if (moved.Cluster.Spec.EncryptionConfig?.AutoLockManagers) await showUnlockKey(sendRequest);
+  await labelNodes(sendRequest, moved.Nodes);
   const failed: string[] = [];
-  if (moved.Ingress !== undefined) await replaceIngress(ask, moved.Ingress, failed);
-  await makeNetworks(ask, moved, failed);
-  await makeFiles(ask, 'config', moved.Configs, failed, ({ Data }) => Data);
-  const isComplete = await makeFiles(ask, 'secret', moved.Secrets, failed, ({ Name, Driver }) =>
-    Driver === undefined ? readSecret(dir, Name)?.toString('base64') : '',
+  if (moved.Ingress !== undefined) await replaceIngress(sendRequest, moved.Ingress, failed);
+  await makeNetworks(sendRequest, moved, failed);
+  await makeFiles(sendRequest, 'config', moved.Configs, failed, ({ Data }) => Data);
+  const isComplete = await makeFiles(
+    sendRequest,
+    'secret',
+    moved.Secrets,
+    failed,
+    ({ Name, Driver }) => (Driver === undefined ? readSecret(dir, Name)?.toString('base64') : ''),
   );
   if (isComplete) {
     removeSecrets(dir);
@@ -49,13 +53,16 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
         `Kept ${file}: the export has no record of writing it. The swarm no longer needs it.`,
       );
   }
-  await makeVolumes(ask, moved.Volumes ?? [], failed);
-  await makeServices(ask, moved, failed);
+  await makeVolumes(sendRequest, moved.Volumes ?? [], failed);
+  await makeServices(sendRequest, moved, failed);
   return failed;
 }
 
-async function showUnlockKey(ask: Ask): Promise<void> {
-  const { UnlockKey } = await ask<{ readonly UnlockKey: string }>('GET', '/swarm/unlockkey');
+async function showUnlockKey(sendRequest: SendRequest): Promise<void> {
+  const { UnlockKey } = await sendRequest<{ readonly UnlockKey: string }>(
+    'GET',
+    '/swarm/unlockkey',
+  );
   process.stdout.write(
     `Autolock is on, with a new unlock key:\n\n    ${UnlockKey}\n\n` +
       'Store it in a password manager. A restarted manager needs it for "docker swarm unlock"; the old swarm\'s key does not work.\n',
@@ -63,7 +70,7 @@ async function showUnlockKey(ask: Ask): Promise<void> {
 }
 
 /** The number of services that are created in parallel. */
-const atOnce = 8;
+const parallelCreates = 8;
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -80,29 +87,35 @@ const merged = (spec: object, given: object): object => ({
   ),
 });
 
-async function makeNetworks(ask: Ask, { Networks }: Moved, failed: string[]): Promise<void> {
-  const there = new Set(
-    (await ask<ApiNetwork[]>('GET', '/networks'))
+async function makeNetworks(
+  sendRequest: SendRequest,
+  { Networks }: SwarmExport,
+  failed: string[],
+): Promise<void> {
+  const existing = new Set(
+    (await sendRequest<ApiNetwork[]>('GET', '/networks'))
       .filter(({ Scope }) => Scope === 'swarm')
       .map(({ Name }) => Name),
   );
   for (const body of Networks)
-    if (!there.has(body.Name))
-      await attempt(`network ${body.Name}`, failed, () => ask('POST', '/networks/create', body));
+    if (!existing.has(body.Name))
+      await attempt(`network ${body.Name}`, failed, () =>
+        sendRequest('POST', '/networks/create', body),
+      );
 }
 
 /** Creates the missing secrets or configs, and reports whether all of them exist afterwards. */
 async function makeFiles(
-  ask: Ask,
+  sendRequest: SendRequest,
   kind: 'secret' | 'config',
   files: readonly MovedFile[],
   failed: string[],
   contentOf: (file: MovedFile) => string | undefined,
 ): Promise<boolean> {
   const before = failed.length;
-  const there = await idsOf(ask, kind);
+  const existing = await idsOf(sendRequest, kind);
   for (const file of files) {
-    if (there.has(file.Name)) continue;
+    if (existing.has(file.Name)) continue;
     const Data = contentOf(file);
     if (Data === undefined)
       failed.push(
@@ -110,43 +123,52 @@ async function makeFiles(
       );
     else
       await attempt(`${kind} ${file.Name}`, failed, () =>
-        ask('POST', `/${kind}s/create`, { ...file, Data }),
+        sendRequest('POST', `/${kind}s/create`, { ...file, Data }),
       );
   }
   return failed.length === before;
 }
 
-async function makeServices(ask: Ask, moved: Moved, failed: string[]): Promise<void> {
-  const there = new Set((await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec.Name));
-  const ids = { secret: await idsOf(ask, 'secret'), config: await idsOf(ask, 'config') };
+async function makeServices(
+  sendRequest: SendRequest,
+  moved: SwarmExport,
+  failed: string[],
+): Promise<void> {
+  const existing = new Set(
+    (await sendRequest<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec.Name),
+  );
+  const ids = {
+    secret: await idsOf(sendRequest, 'secret'),
+    config: await idsOf(sendRequest, 'config'),
+  };
   const idOf = (kind: 'secret' | 'config', name: string): string => {
     const id = ids[kind].get(name);
     if (id === undefined) throw new Error(`its ${kind} ${name} does not exist yet`);
     return id;
   };
-  const missing = moved.Services.filter(({ Name }) => !there.has(Name));
-  for (let i = 0; i < missing.length; i += atOnce)
+  const missing = moved.Services.filter(({ Name }) => !existing.has(Name));
+  for (let i = 0; i < missing.length; i += parallelCreates)
     await Promise.all(
       missing
-        .slice(i, i + atOnce)
+        .slice(i, i + parallelCreates)
         .map((service) =>
           attempt(`service ${service.Name}`, failed, async () =>
-            makeService(ask, withIds(heldSpec(service, moved), idOf)),
+            makeService(sendRequest, withIds(heldSpec(service, moved), idOf)),
           ),
         ),
     );
 }
 
 /** Creates the service even if the swarm would refuse it as a new one, because it has run like this in the old swarm. */
-async function makeService(ask: Ask, spec: Spec): Promise<void> {
+async function makeService(sendRequest: SendRequest, spec: Spec): Promise<void> {
   try {
-    await ask('POST', '/services/create', spec);
+    await sendRequest('POST', '/services/create', spec);
   } catch (error) {
     const [conflict] = userMessage(error).split('. ');
     const [remedied, remedy] = remedyFor(error, spec) ?? [spec];
     if (sameData(remedied, spec)) throw error;
     progress(`service ${spec.Name}: ${conflict}; ${remedy}`);
-    await makeService(ask, remedied);
+    await makeService(sendRequest, remedied);
   }
 }
 

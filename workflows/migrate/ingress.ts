@@ -1,7 +1,7 @@
 import { waitFor } from '../../client/wait.ts';
 import type { ApiNetwork } from '../../domain/model/docker-api.ts';
 import { vniOption } from '../../domain/model/network.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { attempt } from './attempt.ts';
 import type { FoundSwarm } from './found.ts';
 import { lostFields } from './lost-fields.ts';
@@ -22,17 +22,21 @@ export function isDefaultIngress(
 }
 
 /** Replaces the new swarm's ingress network, unless it is the wanted one. */
-export async function replaceIngress(ask: Ask, wanted: object, failed: string[]): Promise<void> {
-  const find = async () => (await swarmNetworks(ask)).find(({ Ingress }) => Ingress);
+export async function replaceIngress(
+  sendRequest: SendRequest,
+  wanted: object,
+  failed: string[],
+): Promise<void> {
+  const find = async () => (await swarmNetworks(sendRequest)).find(({ Ingress }) => Ingress);
   const present = await find();
   if (lostFields(wanted, present).length === 0) return;
   await attempt('the ingress network', failed, async () => {
-    if (present !== undefined) await ask('DELETE', `/networks/${present.Id}`);
+    if (present !== undefined) await sendRequest('DELETE', `/networks/${present.Id}`);
     await waitFor(
       'the default ingress network to be removed',
       async () => ((await find()) ? undefined : true),
       30,
     );
-    await ask('POST', '/networks/create', wanted);
+    await sendRequest('POST', '/networks/create', wanted);
   });
 }

@@ -3,7 +3,7 @@ import { progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { sameData } from '../../domain/common/same-data.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { reverseFlags } from './direction.ts';
@@ -19,10 +19,10 @@ import { makeVolumes } from './volumes.ts';
 
 /** Gives nodes their labels and availability of the old swarm. Returns those that have not joined yet. */
 export async function labelNodes(
-  ask: Ask,
+  sendRequest: SendRequest,
   wanted: readonly MovedNode[],
 ): Promise<readonly MovedNode[]> {
-  const nodes = await ask<ApiNode[]>('GET', '/nodes');
+  const nodes = await sendRequest<ApiNode[]>('GET', '/nodes');
   const missing: MovedNode[] = [];
   for (const one of wanted) {
     const node = nodes.find((found) => hostnameOf(found) === one.Hostname);
@@ -35,7 +35,7 @@ export async function labelNodes(
     const Availability = one.Availability === 'active' ? before.Availability : one.Availability;
     const Spec = { ...before, Labels, Availability, ...(one.Name && { Name: one.Name }) };
     if (sameData(Spec, before)) continue;
-    await ask('POST', `/nodes/${node.ID}/update?version=${node.Version.Index}`, Spec);
+    await sendRequest('POST', `/nodes/${node.ID}/update?version=${node.Version.Index}`, Spec);
     progress(`node ${one.Hostname}: labels and availability restored`);
   }
   return missing;
@@ -48,32 +48,32 @@ export async function awaitNodes(
   takeSocket?: boolean,
 ): Promise<void> {
   const { Nodes, Services, Volumes = [] } = readExport(dir);
-  const { ask } = new Client(host);
-  let missing = await labelNodes(ask, Nodes);
+  const { sendRequest } = new Client(host);
+  let missing = await labelNodes(sendRequest, Nodes);
   if (missing.length > 0)
     await showNext(host, dir, missing, takeSocket ?? Services.some(needsSocket));
   while (missing.length > 0) {
     const names = missing.map(({ Hostname }) => Hostname);
     missing = await waitFor(names.join(', '), async () => {
       // while managers join, there may be no leader for a moment
-      const left = await labelNodes(ask, missing).catch(() => missing);
+      const left = await labelNodes(sendRequest, missing).catch(() => missing);
       return left.length < names.length ? left : undefined;
     });
     // what fails now is tried again with the next node
-    await makeVolumes(ask, Volumes, []).catch(() => undefined);
+    await makeVolumes(sendRequest, Volumes, []).catch(() => undefined);
     // the import's final check covers the last node
-    if (missing.length > 0) await checkTunnels(ask);
+    if (missing.length > 0) await checkTunnels(sendRequest);
   }
   const failed: string[] = [];
-  const waiting = await makeVolumes(ask, Volumes, failed);
+  const waiting = await makeVolumes(sendRequest, Volumes, failed);
   for (const line of [...failed, ...waiting]) progress(line);
 }
 
 /** Prints how to restore the nodes' roles and release the services that are held until then. */
 export async function showRoleAdvice(host: DaemonHost, dir: string): Promise<void> {
-  const { ask } = new Client(host);
-  const nodes = await ask<ApiNode[]>('GET', '/nodes');
-  const services = (await ask<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec);
+  const { sendRequest } = new Client(host);
+  const nodes = await sendRequest<ApiNode[]>('GET', '/nodes');
+  const services = (await sendRequest<ApiService[]>('GET', '/services')).map(({ Spec }) => Spec);
   const exported = readExport(dir);
   for (const line of [...roleAdvice(exported, nodes, services), ...stackFileAdvice(exported)])
     progress(line);
@@ -85,12 +85,12 @@ async function showNext(
   missing: readonly MovedNode[],
   takesSocket: boolean,
 ): Promise<void> {
-  const { ask } = new Client(host);
-  const encryptFlag = (await isSwarmEncrypted(ask)) ? '' : ' --no-encrypt';
+  const { sendRequest } = new Client(host);
+  const encryptFlag = (await isSwarmEncrypted(sendRequest)) ? '' : ' --no-encrypt';
   const forward = `${takesSocket ? ' --take-socket' : ''}${encryptFlag}`;
-  const isBack = !(await runsNatswarm(ask));
+  const isBack = !(await runsNatswarm(sendRequest));
   const flags = isBack ? reverseFlags : forward;
-  const { Swarm } = await ask<ApiInfo>('GET', '/info');
+  const { Swarm } = await sendRequest<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
   progress(
     'Next, switch one node at a time; wait until services are running on each before you continue:',

@@ -24,7 +24,7 @@ export function planLines(
   const rows = found.services.map((service) => [
     service.Spec.Name,
     nodesOf(service, found).join(', ') || '-',
-    standstill(service, found, holds),
+    downtimeText(service, found, holds),
   ]);
   return [
     `To move: ${all.join(', ')}.`,
@@ -69,17 +69,21 @@ function nodesOf({ ID }: ApiService, { tasks, nodes }: FoundSwarm): readonly str
 }
 
 /** Describes when a service is down during the migration. */
-function standstill(service: ApiService, found: FoundSwarm, holds: readonly ServiceHold[]): string {
+function downtimeText(
+  service: ApiService,
+  found: FoundSwarm,
+  holds: readonly ServiceHold[],
+): string {
   const { Mode } = service.Spec;
-  const on = nodesOf(service, found);
+  const hostnames = nodesOf(service, found);
   if (Mode.ReplicatedJob ?? Mode.GlobalJob) return 'is a job';
-  if (on.length === 0) return 'does not run';
+  if (hostnames.length === 0) return 'does not run';
   if (Mode.Global) return 'on each node while that one is switched';
   const places =
     holds.find((hold) => hold.service === service)?.nodes ??
     fittingNodes(service, found.nodes).map(hostnameOf);
   const [first] = orderOf(found.nodes).map(hostnameOf);
   // the first node of the new swarm runs services that others still run in the old one
-  const isAlone = places.length === 1 || (on.length === 1 && on[0] === first);
-  return isAlone ? `while ${on.join(', ')} is switched` : 'no, served by other nodes';
+  const isAlone = places.length === 1 || (hostnames.length === 1 && hostnames[0] === first);
+  return isAlone ? `while ${hostnames.join(', ')} is switched` : 'no, served by other nodes';
 }

@@ -1,7 +1,7 @@
 import type { ApiInfo } from '../../api/view/info.ts';
 import { HttpError, isNotFound } from '../../lib/http-error.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import {
   filtered,
   type ApiCluster,
@@ -17,32 +17,35 @@ import { helperName } from './secrets.ts';
 
 /** Returns a manager's `/info`. Rejects with the reason if the node is not a manager. */
 export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
-  const info = await new Client(host).ask<ApiInfo>('GET', '/info');
-  const { LocalNodeState: state, ControlAvailable, Error: complaint } = info.Swarm;
+  const info = await new Client(host).sendRequest<ApiInfo>('GET', '/info');
+  const { LocalNodeState: state, ControlAvailable, Error: swarmError } = info.Swarm;
   if (ControlAvailable) return info;
   const why =
     state === 'inactive'
       ? 'is not in a swarm'
       : state === 'active'
         ? 'is a worker, and only managers know the services'
-        : `is in an unhealthy swarm (${state}${complaint && `: ${complaint}`})`;
+        : `is in an unhealthy swarm (${state}${swarmError && `: ${swarmError}`})`;
   throw new Error(
     `${info.Name} (${host.url}) ${why}: run this on a manager, or specify its socket`,
   );
 }
 
-export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
+export async function readSwarm(sendRequest: SendRequest): Promise<FoundSwarm> {
   const [cluster, nodes, all, tasks, networks, secrets, configs, volumes, isNatswarm] =
     await Promise.all([
-      ask<ApiCluster>('GET', '/swarm'),
-      ask<ApiNode[]>('GET', '/nodes'),
-      ask<ApiService[]>('GET', '/services?status=true'),
-      ask<ApiTask[]>('GET', filtered('/tasks', { 'desired-state': ['running', 'complete'] })),
-      swarmNetworks(ask),
-      ask<ApiFile[]>('GET', '/secrets'),
-      ask<ApiFile[]>('GET', '/configs'),
-      clusterVolumes(ask),
-      runsNatswarm(ask),
+      sendRequest<ApiCluster>('GET', '/swarm'),
+      sendRequest<ApiNode[]>('GET', '/nodes'),
+      sendRequest<ApiService[]>('GET', '/services?status=true'),
+      sendRequest<ApiTask[]>(
+        'GET',
+        filtered('/tasks', { 'desired-state': ['running', 'complete'] }),
+      ),
+      swarmNetworks(sendRequest),
+      sendRequest<ApiFile[]>('GET', '/secrets'),
+      sendRequest<ApiFile[]>('GET', '/configs'),
+      clusterVolumes(sendRequest),
+      runsNatswarm(sendRequest),
     ]);
   const services = all
     .filter(({ Spec }) => Spec.Name !== helperName)
@@ -51,20 +54,20 @@ export async function readSwarm(ask: Ask): Promise<FoundSwarm> {
   const used = services.flatMap(({ Spec }) => Spec.TaskTemplate.Networks ?? Spec.Networks ?? []);
   const others = new Set(used.map(({ Target = '' }) => Target).filter((id) => !known.has(id)));
   // lists omit the networks that every engine has, such as "host"
-  for (const id of others) networks.push(...(await networkOf(ask, id)));
+  for (const id of others) networks.push(...(await networkOf(sendRequest, id)));
   return { cluster, nodes, services, tasks, networks, secrets, configs, volumes, isNatswarm };
 }
 
-export async function clusterVolumes(ask: Ask): Promise<readonly ApiVolume[]> {
-  const { Volumes } = await ask<{ readonly Volumes: readonly Partial<ApiVolume>[] | null }>(
+export async function clusterVolumes(sendRequest: SendRequest): Promise<readonly ApiVolume[]> {
+  const { Volumes } = await sendRequest<{ readonly Volumes: readonly Partial<ApiVolume>[] | null }>(
     'GET',
     '/volumes',
   );
   return (Volumes ?? []).filter((one): one is ApiVolume => one.ClusterVolume !== undefined);
 }
 
-export const runsNatswarm = (ask: Ask): Promise<boolean> =>
-  ask('GET', '/natswarm/tree').then(
+export const runsNatswarm = (sendRequest: SendRequest): Promise<boolean> =>
+  sendRequest('GET', '/natswarm/tree').then(
     () => true,
     (error: unknown) => {
       if (error instanceof HttpError) return false;
@@ -72,23 +75,23 @@ export const runsNatswarm = (ask: Ask): Promise<boolean> =>
     },
   );
 
-async function networkOf(ask: Ask, id: string): Promise<readonly ApiNetwork[]> {
+async function networkOf(sendRequest: SendRequest, id: string): Promise<readonly ApiNetwork[]> {
   try {
-    return [await ask<ApiNetwork>('GET', `/networks/${encodeURIComponent(id)}`)];
+    return [await sendRequest<ApiNetwork>('GET', `/networks/${encodeURIComponent(id)}`)];
   } catch (error) {
     if (isNotFound(error)) return [];
     throw error;
   }
 }
 
-export const swarmNetworks = (ask: Ask): Promise<ApiNetwork[]> =>
-  ask('GET', filtered('/networks', { scope: ['swarm'] }));
+export const swarmNetworks = (sendRequest: SendRequest): Promise<ApiNetwork[]> =>
+  sendRequest('GET', filtered('/networks', { scope: ['swarm'] }));
 
 /** Returns the IDs of the secrets or configs, by name. */
 export async function idsOf(
-  ask: Ask,
+  sendRequest: SendRequest,
   kind: 'secret' | 'config',
 ): Promise<ReadonlyMap<string, string>> {
-  const files = await ask<ApiFile[]>('GET', `/${kind}s`);
+  const files = await sendRequest<ApiFile[]>('GET', `/${kind}s`);
   return new Map(files.map(({ ID, Spec }) => [Spec.Name, ID]));
 }

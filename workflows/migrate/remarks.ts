@@ -41,7 +41,7 @@ function networkRemarks(found: FoundSwarm): readonly string[] {
   ];
 }
 
-const about = (names: readonly string[], remark: string): readonly string[] =>
+const remarkFor = (names: readonly string[], remark: string): readonly string[] =>
   names.length === 0 ? [] : [`${names.join(', ')}: ${remark}`];
 
 export function remarksOn(found: FoundSwarm): string[] {
@@ -55,19 +55,19 @@ export function remarksOn(found: FoundSwarm): string[] {
     .map(({ Spec }) => Spec.Name);
   const hasWorker = found.nodes.some((node) => isPresent(node) && node.Spec.Role === 'worker');
   return [
-    ...about(
+    ...remarkFor(
       hasWorker ? withRole : [],
       'the first node becomes a manager, so node.role selects other nodes until you demote it. Services with local data or host ports are held on their nodes; others may move or stay pending. The migration ends by printing how to restore the roles and release the services',
     ),
-    ...about(
+    ...remarkFor(
       volumes.map(({ Name }) => Name),
       'never remove these volumes in the old swarm, which would delete their data; their plugins must be on every manager of the new one',
     ),
-    ...about(
+    ...remarkFor(
       found.isNatswarm ? [] : withSocket,
       'natswarm takes /run/docker.sock on each node, so that these mounts reach the new swarm. That restarts the engine; where standalone containers would stop, switch only warns',
     ),
-    ...about(
+    ...remarkFor(
       foreign,
       'private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE',
     ),

@@ -17,9 +17,9 @@ import {
   isRoleConstraint,
   withConstraints,
 } from './hold.ts';
-import type { Moved, MovedNode } from './translate.ts';
+import type { SwarmExport, MovedNode } from './translate.ts';
 
-type Exported = Pick<Moved, 'Nodes' | 'Services' | 'Holds'>;
+type Exported = Pick<SwarmExport, 'Nodes' | 'Services' | 'Holds'>;
 
 interface RoleHold {
   /** The role constraints that the import removes. */
@@ -55,8 +55,8 @@ function roleHoldOf(spec: Spec, { Nodes, Holds = [] }: Exported): RoleHold | und
   // Either the export is from 0.3.0 or earlier, or other constraints already select the service's nodes.
   const hosts = hostsMatching(constraints, Nodes);
   if (hosts.length === 0) return undefined;
-  const kept = constraints.filter((one) => !isRoleConstraint(one));
-  const others = hostsMatching(kept, Nodes).filter((name) => !hosts.includes(name));
+  const otherConstraints = constraints.filter((one) => !isRoleConstraint(one));
+  const others = hostsMatching(otherConstraints, Nodes).filter((name) => !hosts.includes(name));
   if (others.length > 0) return { removed, added: hostnameConstraints(hosts, others) };
   const mayBePromoted = Nodes.some(
     ({ Hostname, Role }) => Role === 'worker' && hosts.includes(Hostname),
@@ -68,8 +68,8 @@ function roleHoldOf(spec: Spec, { Nodes, Holds = [] }: Exported): RoleHold | und
 export function heldSpec(spec: Spec, exported: Exported): Spec {
   const hold = roleHoldOf(spec, exported);
   if (hold === undefined) return spec;
-  const kept = constraintsOf(spec).filter((one) => !isRoleConstraint(one));
-  return withConstraints(spec, [...new Set([...kept, ...hold.added])]);
+  const otherConstraints = constraintsOf(spec).filter((one) => !isRoleConstraint(one));
+  return withConstraints(spec, [...new Set([...otherConstraints, ...hold.added])]);
 }
 
 /** Reports whether a service must keep its hostname constraints. Without them, a replica could start on a node that lacks its data. */

@@ -1,16 +1,16 @@
 import { readText } from '../../daemon/read-text.ts';
 import { progress } from '../../client/progress.ts';
-import { meant } from '../../domain/common/nearest.ts';
-import { findHost } from '../../client/ask-daemon.ts';
+import { suggestionOrChoices } from '../../domain/common/nearest.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { isSsh } from '../../client/ssh-address.ts';
 import { withTunnel } from '../../client/tunnel.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import type { Summary } from '../summary.ts';
 import { reverseFlags } from './direction.ts';
 import { checkTunnels } from './encryption.ts';
-import { readExport, requireRoom, writeExport } from './folder.ts';
+import { readExport, requireNoExport, writeExport } from './folder.ts';
 import { constraintsOf, holdsOf, isJobSpec, type ServiceHold, withConstraints } from './hold.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { newHost, oldHost } from './hosts.ts';
@@ -45,14 +45,14 @@ export interface SwitchOptions {
   readonly force?: boolean;
 }
 
-async function look(from: string | undefined, once: readonly string[] = []) {
+async function inspectOldSwarm(from: string | undefined, once: readonly string[] = []) {
   const host = await withTunnel(oldHost(from), '/run/docker.sock');
   const info = await managerInfo(host);
-  const found = await readSwarm(new Client(host).ask);
+  const found = await readSwarm(new Client(host).sendRequest);
   const names = found.services.map(({ Spec }) => Spec.Name);
   const unknown = once.find((name) => !names.includes(name));
   if (unknown !== undefined)
-    throw new Error(`there is no service "${unknown}"${meant(unknown, names)}`);
+    throw new Error(`there is no service "${unknown}"${suggestionOrChoices(unknown, names)}`);
   const translation = translate(found);
   const exported = new Set(translation.moved.Services.map(({ Name }) => Name));
   const holds = holdsOf(found, once).filter(
@@ -63,7 +63,7 @@ async function look(from: string | undefined, once: readonly string[] = []) {
 
 /** Runs `natswarm migrate plan`: describes the migration without changing anything. */
 export async function planMigration({ from, once }: FromOptions): Promise<Summary> {
-  const { found, translation, holds } = await look(from, once);
+  const { found, translation, holds } = await inspectOldSwarm(from, once);
   const text = planLines(found, translation, holds).join('\n');
   return { text, isComplete: translation.refused.length === 0 };
 }
@@ -71,8 +71,8 @@ export async function planMigration({ from, once }: FromOptions): Promise<Summar
 /** Runs `natswarm migrate export`: pins the services with data to their nodes, and writes the swarm's objects to `dir`. */
 export async function exportTo(dir: string, options: ExportOptions): Promise<string> {
   const { from, once, secrets, leaveOut = false, replace = false } = options;
-  requireRoom(dir, replace);
-  const { host, info, found, holds, translation } = await look(from, once);
+  requireNoExport(dir, replace);
+  const { host, info, found, holds, translation } = await inspectOldSwarm(from, once);
   const { refused } = translation;
   if (refused.length > 0 && !leaveOut)
     throw new Error(
@@ -83,8 +83,8 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   const contents = secrets ? await readSecrets(host, info, readable) : new Map<string, Buffer>();
   // Check for conflicting files before the old swarm is changed.
   requireNoConflict(dir, contents);
-  const { ask } = new Client(host);
-  for (const hold of holds) await keep(ask, hold);
+  const { sendRequest } = new Client(host);
+  for (const hold of holds) await applyHold(sendRequest, hold);
   const moved = withHolds(translation.moved, holds);
   writeExport(dir, moved, contents);
   const first = orderOf(found.nodes).map(hostnameOf)[0] ?? '';
@@ -105,12 +105,15 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
 }
 
 /** Adds a hold's constraints to the service in the old swarm, which would otherwise start it elsewhere when its node leaves. */
-async function keep(ask: Ask, { service, constraints, isTemporary }: ServiceHold): Promise<void> {
+async function applyHold(
+  sendRequest: SendRequest,
+  { service, constraints, isTemporary }: ServiceHold,
+): Promise<void> {
   const { ID, Version, Spec } = service;
   const held = withConstraints(Spec, [...constraintsOf(Spec), ...constraints]);
   // An update would run a job again, so jobs are held only in the new swarm, like services that write no data.
   if (!isJobSpec(Spec) && !isTemporary)
-    await ask(
+    await sendRequest(
       'POST',
       `/services/${ID}/update?version=${Version.Index}&registryAuthFrom=spec`,
       held,
@@ -181,7 +184,7 @@ async function importAndWait(
     );
   await wait();
   await showRoleAdvice(host, dir);
-  const areTunnelsOpen = await checkTunnels(new Client(host).ask);
+  const areTunnelsOpen = await checkTunnels(new Client(host).sendRequest);
   if (failed.length > 0) throw new Error(`${failed.length} not created, see above`);
   if (!areTunnelsOpen)
     throw new Error(

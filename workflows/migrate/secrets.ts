@@ -7,9 +7,9 @@ import { errorText } from '../../domain/common/errors.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { framesOf } from '../../engine/docker-logs.ts';
 import { isNotFound } from '../../lib/http-error.ts';
-import { askHost } from '../../client/ask-daemon.ts';
+import { requestHost } from '../../client/daemon-request.ts';
 import type { DaemonHost } from '../../client/host.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import {
   type ApiFile,
   type ApiNode,
@@ -34,35 +34,39 @@ export async function readSecrets(
   // Templated secrets are skipped, because containers receive only the evaluated template.
   const plain = secrets.filter(({ Spec }) => Spec.Driver === undefined && !Spec.Templating);
   if (plain.length === 0) return read;
-  const { ask } = new Client(host);
+  const { sendRequest } = new Client(host);
   if (!host.url.startsWith('unix:'))
     throw new Error('secrets are read on the manager itself: run this there, or use --no-secrets');
-  const node = await ask<ApiNode>('GET', `/nodes/${Swarm.NodeID}`);
+  const node = await sendRequest<ApiNode>('GET', `/nodes/${Swarm.NodeID}`);
   if (node.Spec.Availability !== 'active')
     throw new Error(
       `secrets are read by a task on this manager, and ${Name} accepts no tasks (${node.Spec.Availability}): ` +
         `run this on another manager, use --no-secrets, or: docker node update --availability active ${shellWord(Name)}`,
     );
   // an image in use certainly runs here
-  const [used] = await ask<{ readonly ImageID: string }[]>('GET', '/containers/json');
-  const [other] = await ask<{ readonly Id: string }[]>('GET', '/images/json');
+  const [used] = await sendRequest<{ readonly ImageID: string }[]>('GET', '/containers/json');
+  const [other] = await sendRequest<{ readonly Id: string }[]>('GET', '/images/json');
   const image = used?.ImageID ?? other?.Id;
   if (image === undefined)
     throw new Error(`${Name} has no image to read secrets with: pull one, or use --no-secrets`);
-  await removeHelper(ask);
+  await removeHelper(sendRequest);
   const exit = (): never => process.exit(130);
   const end = (): void => {
-    removeHelper(ask).then(exit, exit);
+    removeHelper(sendRequest).then(exit, exit);
   };
   process.once('SIGINT', end).once('SIGTERM', end);
   try {
-    await ask('POST', '/services/create', helperSpec(Swarm.NodeID, image, plain));
-    const container = await waitFor('a task that has the secrets', () => helperTask(ask), 90);
+    await sendRequest('POST', '/services/create', helperSpec(Swarm.NodeID, image, plain));
+    const container = await waitFor(
+      'a task that has the secrets',
+      () => helperTask(sendRequest),
+      90,
+    );
     for (const { ID, Spec } of plain) read.set(Spec.Name, await contentOf(host, container, ID));
     return read;
   } finally {
     process.off('SIGINT', end).off('SIGTERM', end);
-    await removeHelper(ask);
+    await removeHelper(sendRequest);
   }
 }
 
@@ -93,8 +97,8 @@ const helperSpec = (nodeId: string, Image: string, secrets: readonly ApiFile[]):
   },
 });
 
-async function helperTask(ask: Ask): Promise<string | undefined> {
-  const [task] = await ask<ApiTask[]>('GET', filtered('/tasks', { service: [helperName] }));
+async function helperTask(sendRequest: SendRequest): Promise<string | undefined> {
+  const [task] = await sendRequest<ApiTask[]>('GET', filtered('/tasks', { service: [helperName] }));
   const { State = '', Err, ContainerStatus } = task?.Status ?? {};
   if (['failed', 'rejected', 'complete', 'shutdown'].includes(State))
     throw new Error(`cannot read secrets: the task that mounts them has exited: ${Err ?? State}`);
@@ -102,19 +106,19 @@ async function helperTask(ask: Ask): Promise<string | undefined> {
 }
 
 async function contentOf(host: DaemonHost, container: string, secretId: string): Promise<Buffer> {
-  const { ask } = new Client(host);
+  const { sendRequest } = new Client(host);
   const Cmd = ['/bin/cat', `/run/secrets/${secretId}`];
-  const made = await ask<{ readonly Id: string }>('POST', `/containers/${container}/exec`, {
+  const made = await sendRequest<{ readonly Id: string }>('POST', `/containers/${container}/exec`, {
     AttachStdout: true,
     AttachStderr: true,
     Cmd,
   });
   const start = { method: 'POST', path: `/exec/${made.Id}/start`, body: { Detach: false } };
-  const { body } = await askHost(host, start);
+  const { body } = await requestHost(host, start);
   const parts: Buffer[] = [];
   for await (const { stream, data } of framesOf(Readable.from([body])))
     if (stream === 'stdout') parts.push(Buffer.from(data));
-  const { ExitCode } = await ask<{ readonly ExitCode: number | null }>(
+  const { ExitCode } = await sendRequest<{ readonly ExitCode: number | null }>(
     'GET',
     `/exec/${made.Id}/json`,
   );
@@ -122,8 +126,8 @@ async function contentOf(host: DaemonHost, container: string, secretId: string):
   return Buffer.concat(parts);
 }
 
-async function removeHelper(ask: Ask): Promise<void> {
-  await ask('DELETE', `/services/${helperName}`).catch((error: unknown) => {
+async function removeHelper(sendRequest: SendRequest): Promise<void> {
+  await sendRequest('DELETE', `/services/${helperName}`).catch((error: unknown) => {
     if (!isNotFound(error))
       progress(
         `The service ${helperName}, which mounts all secrets, may still exist (${errorText(error)}): remove it.`,

@@ -19,7 +19,7 @@ import { isTaken, returnSocket, type ServiceMachine, takeSocket } from '../socke
 export const needsSocket = ({ TaskTemplate }: Spec): boolean =>
   mountsDockerSocket(TaskTemplate.ContainerSpec);
 
-const machine: ServiceMachine = { ...thisMachine(false), say: progress };
+const machine: ServiceMachine = { ...thisMachine(false), printLine: progress };
 
 const isMovable = ({ url }: DaemonHost): boolean =>
   isDockerSocket(url) && hasSystemd() && process.getuid?.() === 0;

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { during, progress } from '../../client/progress.ts';
+import { withProgress, progress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
 import { runProcess } from '../../lib/process.ts';
@@ -9,7 +9,7 @@ import { parseJoinToken, rootMatchesToken } from '../../pki/mod.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { exchange } from '../../daemon/node/join-cluster.ts';
 import { hasSystemd } from '../../daemon/systemd.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import type { ApiContainer, ApiNode } from '../../domain/model/docker-api.ts';
 import { type Direction, directionOf } from './direction.ts';
 import { optOut, requireWireguard } from './encryption.ts';
@@ -17,16 +17,17 @@ import { readJson } from './folder.ts';
 import { hostnameOf } from '../../domain/model/api-node.ts';
 import { runsNatswarm, swarmNetworks } from './read.ts';
 import { hasSocket, isTakenSocket, prepareEngine, takeOrWarn, warnOfSocket } from './socket.ts';
-import type { Moved } from './translate.ts';
+import type { SwarmExport } from './translate.ts';
 
 /** The new swarm: either one to create from an export (`begin`), or one to join through a manager. */
-export type Aim = { readonly begin: Moved } | { readonly manager: string; readonly token: string };
+export type SwitchTarget =
+  { readonly begin: SwarmExport } | { readonly manager: string; readonly token: string };
 
 export interface Switch {
   /** The engine with the old swarm. */
   readonly old: DaemonHost;
   readonly natswarm: DaemonHost;
-  readonly aim: Aim;
+  readonly aim: SwitchTarget;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
   /** Continue even if the nodes of the old swarm lose their last manager. */
@@ -44,7 +45,7 @@ interface Addresses {
 /** Moves this node from the old swarm to the new one. Finished steps are skipped, so the same command resumes after an interruption. */
 export async function switchNode(node: Switch): Promise<void> {
   const { old, natswarm, aim } = node;
-  const { ask } = new Client(natswarm);
+  const { sendRequest } = new Client(natswarm);
   const direction = await directionOf(old, natswarm);
   const given = { AdvertiseAddr: node.advertiseAddr, DataPathAddr: node.dataPathAddr };
   const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
@@ -61,21 +62,21 @@ export async function switchNode(node: Switch): Promise<void> {
   const lacksSocket = node.takesSocket && direction !== 'back' && !hasSocket();
   if (Swarm.LocalNodeState === 'inactive') {
     if (lacksSocket) await takeOrWarn(old);
-    await during('joining', enter(ask, aim, addresses));
+    await withProgress('joining', enter(sendRequest, aim, addresses));
   } else if (lacksSocket) warnOfSocket('the node has joined already');
-  let complaint = '';
+  let lastError = '';
   await waitFor(`${Name} to be in the new swarm`, async () => {
-    const { Swarm: now } = await ask<ApiInfo>('GET', '/info');
-    if (now.Error !== complaint) progress((complaint = now.Error));
+    const { Swarm: now } = await sendRequest<ApiInfo>('GET', '/info');
+    if (now.Error !== lastError) progress((lastError = now.Error));
     return now.LocalNodeState === 'active' ? now : undefined;
   });
   progress(`${Name} is in the new swarm`);
-  if ('begin' in aim && !node.encrypts && direction !== 'back') await optOut(ask);
+  if ('begin' in aim && !node.encrypts && direction !== 'back') await optOut(sendRequest);
 }
 
 const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
   waitFor(`natswarm daemon at ${host.url}${hasSystemd() ? '' : ' (start it now)'}`, () =>
-    new Client(host).ask<ApiInfo>('GET', '/info').catch(() => undefined),
+    new Client(host).sendRequest<ApiInfo>('GET', '/info').catch(() => undefined),
   );
 
 /** Checks the preconditions and leaves the old swarm. Returns the given addresses, or else those that the node had in the old swarm. */
@@ -84,20 +85,21 @@ async function leaveOld(
   direction: Direction,
   given: Addresses,
 ): Promise<Addresses> {
-  const { ask } = new Client(old);
-  const { Name, Swarm } = await ask<ApiInfo>('GET', '/info');
+  const { sendRequest } = new Client(old);
+  const { Name, Swarm } = await sendRequest<ApiInfo>('GET', '/info');
   const state = Swarm.LocalNodeState;
   if (state === 'inactive') return given;
   if (state !== 'active')
     throw new Error(`${Name} is in an unhealthy swarm (${state}): ${Swarm.Error}`);
   const AdvertiseAddr = given.AdvertiseAddr || Swarm.NodeAddr;
-  const DataPathAddr = given.DataPathAddr || (await dataPathOf(ask));
+  const DataPathAddr = given.DataPathAddr || (await dataPathOf(sendRequest));
   progress(
     `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr}${DataPathAddr && ` --data-path-addr ${DataPathAddr}`}`,
   );
   requireExport(Swarm, aim);
   // on the way back the new swarm is Docker's, which has no such check
-  if ('manager' in aim && !(await runsNatswarm(ask))) await requireManager(aim.manager, aim.token);
+  if ('manager' in aim && !(await runsNatswarm(sendRequest)))
+    await requireManager(aim.manager, aim.token);
   const staysAlone = 'begin' in aim && aim.begin.Nodes.length < 2;
   if (encrypts && direction === 'forward' && !staysAlone)
     await requireWireguard(Name, 'begin' in aim);
@@ -106,30 +108,34 @@ async function leaveOld(
 }
 
 /** Returns this node's separate data path address in Docker's swarm, or '' if it has none. Only the engine's state file has it. */
-async function dataPathOf(ask: Ask): Promise<string> {
-  const { DockerRootDir } = await ask<{ DockerRootDir: string }>('GET', '/info');
+async function dataPathOf(sendRequest: SendRequest): Promise<string> {
+  const { DockerRootDir } = await sendRequest<{ DockerRootDir: string }>('GET', '/info');
   const file = join(DockerRootDir, 'swarm/docker-state.json');
   if (!existsSync(file)) return '';
   return (readJson(file) as { DataPathAddr?: string }).DataPathAddr ?? '';
 }
 
-async function enter(ask: Ask, aim: Aim, addresses: Addresses): Promise<void> {
+async function enter(
+  sendRequest: SendRequest,
+  aim: SwitchTarget,
+  addresses: Addresses,
+): Promise<void> {
   const own = { ListenAddr: '0.0.0.0:2377', ...addresses };
   if ('begin' in aim) {
     const { DefaultAddrPool, SubnetSize, DataPathPort, Spec } = aim.begin.Cluster;
     // with autolock from the start, the manager's keys never reach its disk in plain text
     const settings = { DefaultAddrPool, SubnetSize, DataPathPort, ...Spec.EncryptionConfig };
-    await ask('POST', '/swarm/init', { ...own, ...settings });
+    await sendRequest('POST', '/swarm/init', { ...own, ...settings });
     return;
   }
   const body = { ...own, RemoteAddrs: [aim.manager], JoinToken: aim.token };
-  await ask('POST', '/swarm/join', body).catch((error: unknown) => {
+  await sendRequest('POST', '/swarm/join', body).catch((error: unknown) => {
     if (!hasReason(error, 'join-continues')) throw error;
   });
 }
 
 /** Checks that the export is of this swarm: it may be the last copy of its objects. */
-function requireExport({ Cluster }: ApiInfo['Swarm'], aim: Aim): void {
+function requireExport({ Cluster }: ApiInfo['Swarm'], aim: SwitchTarget): void {
   if (!('begin' in aim) || Cluster === undefined || Cluster.ID === '') return;
   if (Cluster.ID !== aim.begin.Cluster.ID)
     throw new Error('the export is from a different swarm than this node’s');
@@ -142,12 +148,12 @@ async function requireManager(manager: string, text: string): Promise<void> {
     throw new Error(
       'this is not a join token; on a manager of the new swarm, docker swarm join-token worker (or manager) shows it',
     );
-  const answer = (await exchange(manager, {
+  const response = (await exchange(manager, {
     path: '/v1/ca',
     signal: new AbortController().signal,
     limitMs: 10_000,
   })) as { readonly root?: string };
-  if (!rootMatchesToken(answer.root ?? '', parsed.token))
+  if (!rootMatchesToken(response.root ?? '', parsed.token))
     throw new Error(`the join token is not for the swarm managed by ${manager}`);
 }
 
@@ -156,12 +162,15 @@ async function leave(
   { Name, Swarm }: Pick<ApiInfo, 'Name' | 'Swarm'>,
   isForced: boolean,
 ): Promise<void> {
-  const { ask } = new Client(old);
-  for (const line of await attachedContainers(ask)) progress(line);
+  const { sendRequest } = new Client(old);
+  for (const line of await attachedContainers(sendRequest)) progress(line);
   const isLast = Swarm.ControlAvailable && !(await stepDown(old, Swarm.NodeID, isForced));
   progress(`${Name} leaves the old swarm: its containers stop`);
-  await during('stopping containers', ask('POST', `/swarm/leave?force=${isLast ? 1 : 0}`));
-  const left = await networksLeft(ask);
+  await withProgress(
+    'stopping containers',
+    sendRequest('POST', `/swarm/leave?force=${isLast ? 1 : 0}`),
+  );
+  const left = await networksLeft(sendRequest);
   if (left.length > 0)
     progress(
       `the engine still has the old networks ${left.join(', ')}: restart it if tasks are rejected with "Pool overlaps"`,
@@ -172,18 +181,18 @@ async function leave(
  * Waits until the engine has removed the networks of the swarm that it has left: until then it refuses others with their subnets.
  * Returns the names of those that it still has after `limitS` seconds.
  */
-export function networksLeft(ask: Ask, limitS = 30): Promise<readonly string[]> {
+export function networksLeft(sendRequest: SendRequest, limitS = 30): Promise<readonly string[]> {
   const end = performance.now() + limitS * 1_000;
   return waitFor('the engine to remove the old networks', async () => {
-    const names = (await swarmNetworks(ask)).map(({ Name }) => Name);
+    const names = (await swarmNetworks(sendRequest)).map(({ Name }) => Name);
     return names.length === 0 || performance.now() >= end ? names : undefined;
   });
 }
 
 /** Returns a warning for each standalone container on a swarm network, because it keeps running but loses that network. */
-async function attachedContainers(ask: Ask): Promise<readonly string[]> {
-  const networks = await swarmNetworks(ask);
-  const containers = await ask<ApiContainer[]>('GET', '/containers/json');
+async function attachedContainers(sendRequest: SendRequest): Promise<readonly string[]> {
+  const networks = await swarmNetworks(sendRequest);
+  const containers = await sendRequest<ApiContainer[]>('GET', '/containers/json');
   return containers
     .filter(({ Labels }) => Labels?.['com.docker.swarm.task.id'] === undefined)
     .flatMap(({ Names: [name = ''], NetworkSettings }) =>
@@ -203,13 +212,13 @@ const othersOf = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
 const leftShownS = 30;
 
 /** Throws unless this manager is the old swarm's last ready node, because the others would be left without a manager. */
-async function requireLast(ask: Ask, id: string): Promise<void> {
+async function requireLast(sendRequest: SendRequest, id: string): Promise<void> {
   let others: readonly ApiNode[] = [];
-  const look = async (): Promise<true | undefined> => {
-    others = othersOf(await ask<ApiNode[]>('GET', '/nodes'), id);
+  const checkAlone = async (): Promise<true | undefined> => {
+    others = othersOf(await sendRequest<ApiNode[]>('GET', '/nodes'), id);
     return others.length === 0 ? true : undefined;
   };
-  await waitFor('the old swarm to notice which nodes have left', look, leftShownS).catch(
+  await waitFor('the old swarm to notice which nodes have left', checkAlone, leftShownS).catch(
     (error: unknown) => {
       if (others.length === 0) throw error;
       throw new Error(
@@ -223,22 +232,22 @@ async function requireLast(ask: Ask, id: string): Promise<void> {
 
 /** Demotes this manager, so that the others keep their quorum when it leaves. Returns false without demoting if it is the last one. */
 async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise<boolean> {
-  const { ask } = new Client(old);
-  const nodes = await ask<ApiNode[]>('GET', '/nodes');
+  const { sendRequest } = new Client(old);
+  const nodes = await sendRequest<ApiNode[]>('GET', '/nodes');
   const self = nodes.find((node) => node.ID === id);
   if (!othersOf(nodes, id).some(({ Spec }) => Spec.Role === 'manager')) {
-    if (!isForced) await requireLast(ask, id);
+    if (!isForced) await requireLast(sendRequest, id);
     return false;
   }
   if (self !== undefined && self.Spec.Role !== 'worker')
-    await ask('POST', `/nodes/${id}/update?version=${self.Version.Index}`, {
+    await sendRequest('POST', `/nodes/${id}/update?version=${self.Version.Index}`, {
       ...self.Spec,
       Role: 'worker',
     });
   await waitFor(
     'the remaining managers to take over',
     async () => {
-      const { Swarm } = await ask<ApiInfo>('GET', '/info');
+      const { Swarm } = await sendRequest<ApiInfo>('GET', '/info');
       return Swarm.ControlAvailable ? undefined : true;
     },
     120,

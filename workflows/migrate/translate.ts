@@ -37,7 +37,7 @@ export type MovedFile = ApiFile['Spec'] & { readonly Labels: Labels };
 export type MovedNode = ApiNode['Spec'] & { readonly Hostname: string; readonly Labels: Labels };
 
 /** A swarm in the form in which another one can create it: bodies of Docker's API, with names instead of IDs. */
-export interface Moved {
+export interface SwarmExport {
   readonly Format: 1;
   readonly Cluster: {
     readonly ID: string;
@@ -60,7 +60,7 @@ export interface Moved {
 }
 
 export interface Translation {
-  readonly moved: Moved;
+  readonly moved: SwarmExport;
   /** The objects that natswarm would reject, each with the reason. They are not in `moved`. */
   readonly refused: readonly string[];
   /** Differences after the migration, and what is left to the user. */
@@ -76,7 +76,11 @@ type Named = { readonly Name: string } | { readonly Spec: { readonly Name: strin
 export function translate(found: FoundSwarm): Translation {
   const refused: string[] = [];
   const remarks: string[] = [];
-  const keep = <T extends Named, U>(kind: string, items: readonly T[], move: (item: T) => U): U[] =>
+  const convertAll = <T extends Named, U>(
+    kind: string,
+    items: readonly T[],
+    move: (item: T) => U,
+  ): U[] =>
     items.flatMap((item) => {
       try {
         return [move(item)];
@@ -85,22 +89,22 @@ export function translate(found: FoundSwarm): Translation {
         return [];
       }
     });
-  const ofUser = found.networks.filter(
+  const userNetworks = found.networks.filter(
     ({ Name, Ingress }) => Ingress !== true && !predefined.includes(Name),
   );
   const custom = found.networks.filter((one) => one.Ingress && !isDefaultIngress(one, found));
-  const [Ingress] = keep('network', custom, networkFrom);
-  const moved: Moved = {
+  const [Ingress] = convertAll('network', custom, networkFrom);
+  const moved: SwarmExport = {
     Format: 1,
     ...(Ingress && { Ingress }),
     Cluster: clusterFrom(found),
     Nodes: nodesFrom(found.nodes, refused, remarks),
-    Networks: keep('network', ofUser, networkFrom),
-    Secrets: keep('secret', found.secrets, (file) => fileFrom('secret', file)),
-    Configs: keep('config', found.configs, (file) => fileFrom('config', file)),
-    Volumes: keep('volume', found.volumes, (volume) => volumeFrom(volume, found)),
+    Networks: convertAll('network', userNetworks, networkFrom),
+    Secrets: convertAll('secret', found.secrets, (file) => fileFrom('secret', file)),
+    Configs: convertAll('config', found.configs, (file) => fileFrom('config', file)),
+    Volumes: convertAll('volume', found.volumes, (volume) => volumeFrom(volume, found)),
     // services with data first: no other task serves their clients meanwhile
-    Services: keep(
+    Services: convertAll(
       'service',
       found.services
         .filter((service) => !isDone(service, remarks))
@@ -113,7 +117,7 @@ export function translate(found: FoundSwarm): Translation {
 }
 
 /** Adds the holds' constraints to the exported services, and records them so that the import can print how to remove them. */
-export function withHolds(moved: Moved, holds: readonly ServiceHold[]): Moved {
+export function withHolds(moved: SwarmExport, holds: readonly ServiceHold[]): SwarmExport {
   const Holds = holds.map(({ service, constraints }) => ({
     Service: service.Spec.Name,
     Constraints: constraints,
@@ -146,7 +150,7 @@ function isDone(
   return isComplete;
 }
 
-function clusterFrom({ cluster }: FoundSwarm): Moved['Cluster'] {
+function clusterFrom({ cluster }: FoundSwarm): SwarmExport['Cluster'] {
   const { Labels, Orchestration, Dispatcher, CAConfig, EncryptionConfig } = cluster.Spec;
   return {
     ID: cluster.ID,

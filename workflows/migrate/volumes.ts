@@ -1,5 +1,5 @@
 import { volumeSpecFrom } from '../../domain/spec/volume.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import type { ApiNode, ApiService, ApiVolume } from '../../domain/model/docker-api.ts';
 import { attempt } from './attempt.ts';
 import type { FoundSwarm } from './found.ts';
@@ -56,18 +56,21 @@ export function volumeFrom(volume: ApiVolume, found: FoundSwarm): MovedVolume {
     ...(Info?.VolumeID !== undefined && { ClusterVolume: { ID, Info, PublishStatus } }),
   };
   volumeSpecFrom(Body, '');
-  const on = PublishStatus.map(({ NodeID }) => NodeID);
+  const publishedNodes = PublishStatus.map(({ NodeID }) => NodeID);
   if (!isExclusive(volume)) return { Body, After: [] };
-  return { Body, After: on.length > 0 ? on : starters(volume, found) };
+  return {
+    Body,
+    After: publishedNodes.length > 0 ? publishedNodes : possibleUserNodes(volume, found),
+  };
 }
 
 const nameOf = (node: ApiNode | undefined): string =>
   node === undefined ? 'a removed node' : hostnameOf(node);
 
 /** Returns the hostnames of the nodes on which the old swarm may still start a task with the volume. */
-function starters(volume: ApiVolume, { nodes, services }: FoundSwarm): readonly string[] {
+function possibleUserNodes(volume: ApiVolume, { nodes, services }: FoundSwarm): readonly string[] {
   const isWanted = services.some((service) =>
-    sourcesOf(service).some((source) => isCalled(volume, source)),
+    sourcesOf(service).some((source) => matchesSource(volume, source)),
   );
   return isWanted ? nodes.filter(isPresent).map(hostnameOf) : [];
 }
@@ -81,7 +84,7 @@ const sourcesOf = ({ Spec }: ApiService): readonly string[] =>
 export function requireOnePlace(service: ApiService, volumes: readonly ApiVolume[]): void {
   if (service.Spec.Mode.Replicated !== undefined) return;
   for (const source of sourcesOf(service)) {
-    const used = volumes.find((volume) => isCalled(volume, source) && isExclusive(volume));
+    const used = volumes.find((volume) => matchesSource(volume, source) && isExclusive(volume));
     if (used !== undefined)
       throw new Error(
         `only services with replicas keep volume ${used.Name} on its node during the move: remove this service, and create it ` +
@@ -90,27 +93,27 @@ export function requireOnePlace(service: ApiService, volumes: readonly ApiVolume
   }
 }
 
-const isCalled = ({ Name, ClusterVolume }: ApiVolume, source: string): boolean =>
+const matchesSource = ({ Name, ClusterVolume }: ApiVolume, source: string): boolean =>
   source === Name || source === `group:${ClusterVolume.Spec.Group ?? ''}`;
 
 /** Creates the missing volumes that the old swarm no longer uses. Returns what to do about the others. */
 export async function makeVolumes(
-  ask: Ask,
+  sendRequest: SendRequest,
   volumes: readonly MovedVolume[],
   failed: string[],
 ): Promise<readonly string[]> {
   if (volumes.length === 0) return [];
-  const there = new Set((await clusterVolumes(ask)).map(({ Name }) => Name));
+  const existing = new Set((await clusterVolumes(sendRequest)).map(({ Name }) => Name));
   const nodes = new Map(
-    (await ask<ApiNode[]>('GET', '/nodes')).map((node) => [hostnameOf(node), node.ID]),
+    (await sendRequest<ApiNode[]>('GET', '/nodes')).map((node) => [hostnameOf(node), node.ID]),
   );
-  const secrets = await idsOf(ask, 'secret');
+  const secrets = await idsOf(sendRequest, 'secret');
   const waiting: string[] = [];
-  for (const { Body, After } of volumes.filter((one) => !there.has(one.Body.Name))) {
+  for (const { Body, After } of volumes.filter((one) => !existing.has(one.Body.Name))) {
     const left = After.filter((name) => !nodes.has(name)).join(', ');
     if (left === '')
       await attempt(`volume ${Body.Name}`, failed, () =>
-        ask('POST', '/volumes/create', withNewIds(Body, nodes, secrets)),
+        sendRequest('POST', '/volumes/create', withNewIds(Body, nodes, secrets)),
       );
     else
       waiting.push(

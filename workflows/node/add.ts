@@ -2,11 +2,11 @@ import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { hasReason } from '../../domain/common/fault-reasons.ts';
-import { levelBefore } from '../../domain/store/format/levels.ts';
+import { levelOfUnversioned } from '../../domain/store/format/levels.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { counted } from '../../domain/common/words.ts';
-import { findHost, withVersionCheck } from '../../client/ask-daemon.ts';
-import { type Ask, callsOver, Client } from '../../client/client.ts';
+import { findHost, withVersionCheck } from '../../client/daemon-request.ts';
+import { type SendRequest, callsOver, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { UnsupportedDaemon } from '../../client/version-check.ts';
 import { switchEncryption } from './encryption.ts';
@@ -65,7 +65,7 @@ export async function addNodes(
       addressObstacle(server.facts, members, advertiseAddr);
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
     for (const { ID } of namesakes(server.facts, members))
-      server.say(
+      server.report(
         `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${shellWord(ID)}"`,
       );
   }
@@ -79,9 +79,9 @@ export async function addNodes(
           : enter(server, manager, options));
       const node = await register(server, manager);
       await recordAdded(server, node, manager);
-      server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
+      server.report(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
       if (!runsVersion(node, version))
-        server.say(
+        server.report(
           downgradeObstacle(node, version) ??
             `it runs another version; "natswarm node upgrade" installs ${version}`,
         );
@@ -100,11 +100,11 @@ export async function addNodes(
 }
 
 interface Target {
-  readonly manager: Ask;
+  readonly manager: SendRequest;
   readonly members: readonly Member[];
 }
 
-async function enter(server: Server, manager: Ask, options: JoinOptions): Promise<void> {
+async function enter(server: Server, manager: SendRequest, options: JoinOptions): Promise<void> {
   await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
 }
 
@@ -124,15 +124,15 @@ async function encryptionObstacle(
 /** Applies `--encrypt` or `--no-encrypt`. It also runs for an existing swarm, because an earlier run may have stopped after creating it. */
 async function applyEncryption(founder: Server, { encrypt }: AddOptions): Promise<void> {
   if (encrypt === undefined) return;
-  const call = callsOver(founder.ask);
-  if (encrypt !== (await isSwarmEncrypted(founder.ask))) {
+  const call = callsOver(founder.sendRequest);
+  if (encrypt !== (await isSwarmEncrypted(founder.sendRequest))) {
     const { text, isComplete } = await switchEncryption(call, !encrypt);
     if (!isComplete) throw new Error(text);
   } else if (!encrypt) {
     // a swarm from an earlier release may have no stored choice
     await call('encryption.set', { off: true });
   }
-  founder.say(`the swarm ${encrypt ? 'encrypts all' : 'does not encrypt'} overlay traffic`);
+  founder.report(`the swarm ${encrypt ? 'encrypts all' : 'does not encrypt'} overlay traffic`);
 }
 
 /** Installs natswarm and takes the Docker socket if needed. Taking it restarts the daemon, so a node gets an upgrade's precautions. */
@@ -141,7 +141,7 @@ async function provide(
   { manager, members }: Target,
   options: AddOptions,
 ): Promise<void> {
-  await server.provide(options.verbose);
+  await server.ensureInstalled(options.verbose);
   const member = members.find(({ ID }) => ID === server.facts.nodeId);
   if (member === undefined || !takesSocket(server.facts, options))
     return provideSocket(server, options);
@@ -155,7 +155,7 @@ async function provide(
 async function currentSwarm(flag: string | undefined): Promise<Target> {
   try {
     const host = await findHost(flag);
-    const manager = new Client(host).ask;
+    const manager = new Client(host).sendRequest;
     const members = await membersAt(manager);
     await recordHost(host, members, manager);
     return { manager, members };
@@ -169,10 +169,13 @@ async function currentSwarm(flag: string | undefined): Promise<Target> {
 }
 
 async function swarmOf(founder: Server): Promise<Target> {
-  const { ask: manager, facts } = founder;
+  const { sendRequest: manager, facts } = founder;
   try {
     if (facts.nodeId === undefined) return { manager, members: [] };
-    return { manager, members: await membersAt(new Client(withVersionCheck(founder.host)).ask) };
+    return {
+      manager,
+      members: await membersAt(new Client(withVersionCheck(founder.host)).sendRequest),
+    };
   } catch (error) {
     const obstacle = facts.stateObstacle ? installObstacle(facts, version) : undefined;
     throw founder.failure(obstacle ?? `it is already in a swarm: ${errorText(error)}`, unchanged);
@@ -204,14 +207,14 @@ async function managerObstacle(
   const joinsAsManager = options.manager === true && facts.nodeId === undefined;
   if (!joinsAsManager || members.length === 0) return undefined;
   const log = await manager<{ readonly FeatureLevel?: number }>('GET', '/natswarm/log');
-  return levelObstacle(members, log.FeatureLevel ?? levelBefore, version);
+  return levelObstacle(members, log.FeatureLevel ?? levelOfUnversioned, version);
 }
 
 /** Creates a swarm on the server. If the server has several addresses, the one that SSH connected to is advertised. */
 async function create(server: Server, AdvertiseAddr: string): Promise<void> {
-  server.say(`creating the swarm${AdvertiseAddr && ` on ${AdvertiseAddr}`}`);
+  server.report(`creating the swarm${AdvertiseAddr && ` on ${AdvertiseAddr}`}`);
   try {
-    await server.ask('POST', '/swarm/init', { ListenAddr, AdvertiseAddr });
+    await server.sendRequest('POST', '/swarm/init', { ListenAddr, AdvertiseAddr });
   } catch (error) {
     const { sshAddress = '' } = server.facts;
     const isAmbiguous = AdvertiseAddr === '' && hasReason(error, 'several-addresses');

@@ -1,7 +1,7 @@
 // The last step of `natswarm node upgrade` offers to encrypt the swarm. Earlier versions did not store a choice of `--off`, so only the
 // user can decide whether such a swarm should be encrypted.
-import { type Ask, callsOver } from '../../client/client.ts';
-import { answerTo } from '../../client/confirm.ts';
+import { type SendRequest, callsOver } from '../../client/client.ts';
+import { promptLine } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { waitFor } from '../../client/wait.ts';
@@ -36,7 +36,7 @@ const note = (text: string): Summary => ({ text, isComplete: true });
  * Resolves with undefined if there is nothing to report.
  */
 export async function settleEncryption(
-  manager: Ask,
+  manager: SendRequest,
   { encrypt, force }: OfferOptions,
 ): Promise<Summary | undefined> {
   let choice = encrypt;
@@ -59,20 +59,20 @@ export async function settleEncryption(
 /** Prompts whether to encrypt; undefined means undecided. There is no default, so that a key pressed during the upgrade cannot decide. */
 async function promptForChoice(): Promise<boolean | undefined> {
   if (!process.stdin.isTTY || !process.stderr.isTTY) return undefined;
-  const answer = await answerTo(offer);
-  if (/^y(es)?$/i.test(answer)) return true;
-  return /^no?$/i.test(answer) ? false : undefined;
+  const response = await promptLine(offer);
+  if (/^y(es)?$/i.test(response)) return true;
+  return /^no?$/i.test(response) ? false : undefined;
 }
 
-async function turnOn(manager: Ask): Promise<Summary> {
-  const onceKnown = async (): Promise<true | undefined> =>
+async function turnOn(manager: SendRequest): Promise<Summary> {
+  const checkReconnected = async (): Promise<true | undefined> =>
     (await membersAt(manager)).every(({ Status }) => Status.State !== 'unknown') || undefined;
   // A timeout is ignored, because `switchEncryption` names the nodes that are still unreachable.
-  await waitFor('the nodes to reconnect', onceKnown, reconnectS).catch(() => undefined);
+  await waitFor('the nodes to reconnect', checkReconnected, reconnectS).catch(() => undefined);
   return switchEncryption(callsOver(manager), false);
 }
 
-async function keepOff(manager: Ask): Promise<Summary> {
+async function keepOff(manager: SendRequest): Promise<Summary> {
   const call = callsOver(manager);
   await call('encryption.set', { off: true });
   const { Chosen } = await call('encryption.status', {});

@@ -1,5 +1,5 @@
 import type { Client } from '../../client/client.ts';
-import { during } from '../../client/progress.ts';
+import { withProgress } from '../../client/progress.ts';
 import { waitFor, WaitTimeout } from '../../client/wait.ts';
 import { problemLines } from '../../domain/orchestration/network/tunnel-checks.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
@@ -22,9 +22,9 @@ const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
 /** Runs `natswarm swarm encrypt`: turns encryption on or off and waits for the nodes. If nothing changes, it only checks them. */
 export async function switchEncryption(call: Client['call'], off: boolean): Promise<Summary> {
   const set = call('encryption.set', { off });
-  const { Changed } = await during(off ? 'turning encryption off' : checking, set);
+  const { Changed } = await withProgress(off ? 'turning encryption off' : checking, set);
   const { Problems } =
-    Changed || off ? { Problems: [] } : await during(checking, call('encryption.check', {}));
+    Changed || off ? { Problems: [] } : await withProgress(checking, call('encryption.check', {}));
   if (Problems.length > 0)
     return incomplete(
       'Encryption is on, but not all nodes can use it:',
@@ -33,11 +33,11 @@ export async function switchEncryption(call: Client['call'], off: boolean): Prom
     );
   const wanted = off ? 'unencrypted' : 'encrypted';
   const nodes = await untilSwitched(call, wanted);
-  const behind = nodes.filter(({ Mode }) => Mode !== wanted);
-  if (behind.length > 0)
+  const lagging = nodes.filter(({ Mode }) => Mode !== wanted);
+  if (lagging.length > 0)
     return incomplete(
       `Encryption is ${off ? 'off' : 'on'}, but not all nodes have confirmed the switch:`,
-      behind.map(({ Hostname, Mode }) => `  ${Hostname} ${lagTexts[Mode]}`).toSorted(),
+      lagging.map(({ Hostname, Mode }) => `  ${Hostname} ${lagTexts[Mode]}`).toSorted(),
       off,
     );
   const where = counted(nodes.length, 'node');
@@ -59,14 +59,14 @@ async function untilSwitched(
 ): Promise<readonly NodeMode[]> {
   const final: readonly NodeMode['Mode'][] = [wanted, 'down'];
   let nodes: readonly NodeMode[] = [];
-  const onceSwitched = async (): Promise<true | undefined> => {
+  const checkSwitched = async (): Promise<true | undefined> => {
     const { Encrypted, Nodes } = await call('encryption.status', {});
     if (Encrypted !== (wanted === 'encrypted'))
       throw new Error(`another command has turned encryption ${Encrypted ? 'on' : 'off'} again`);
     nodes = Nodes;
     return Nodes.every(({ Mode }) => final.includes(Mode)) || undefined;
   };
-  await waitFor('the nodes to switch', onceSwitched, limitS).catch((error: unknown) => {
+  await waitFor('the nodes to switch', checkSwitched, limitS).catch((error: unknown) => {
     if (!(error instanceof WaitTimeout)) throw error;
   });
   return nodes;

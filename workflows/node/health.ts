@@ -2,7 +2,7 @@ import { waitFor } from '../../client/wait.ts';
 import { splitHostPort } from '../../daemon/node/addresses.ts';
 import type { Finding } from '../../domain/model/finding.ts';
 import { counted } from '../../domain/common/words.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { isHealthy, type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
 
@@ -39,27 +39,31 @@ export const isConnection = (finding: Finding): boolean => peerOf(finding) !== u
 /** Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem. */
 export async function checkHealth(
   server: Server,
-  manager: Ask,
+  manager: SendRequest,
   counts: (finding: Finding) => boolean = () => true,
 ): Promise<void> {
   const findings = (await server.doctor()).filter(counts);
   const list = (): Promise<readonly Member[]> => manager('GET', '/nodes');
-  const onceExplained = async (): Promise<readonly Member[] | undefined> => {
+  const checkExplained = async (): Promise<readonly Member[] | undefined> => {
     const members = await list();
     const failedProbes = relevantFindings(findings, members).filter(isBad).filter(peerOf);
     return failedProbes.length === 0 ? members : undefined;
   };
-  const members = await waitFor('the status of unreachable nodes', onceExplained, detectionS).catch(
-    list,
-  );
+  const members = await waitFor(
+    'the status of unreachable nodes',
+    checkExplained,
+    detectionS,
+  ).catch(list);
   const relevant = relevantFindings(findings, members);
   for (const { verdict, of, said, todo } of relevant)
-    server.say(
+    server.report(
       `${verdict === 'bad' ? 'problem' : verdict}: ${of}: ${said}${todo ? ` → ${todo}` : ''}`,
     );
   const down = members.filter((node) => !isHealthy(node)).map(nameOfMember);
   if (down.length > 0)
-    server.say(`warning: connections to nodes that are down were not verified: ${down.join(', ')}`);
+    server.report(
+      `warning: connections to nodes that are down were not verified: ${down.join(', ')}`,
+    );
   const problems = relevant.filter(isBad).length;
   if (problems > 0) throw new Error(`natswarm doctor found ${counted(problems, 'problem')}`);
 }

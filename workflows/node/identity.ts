@@ -46,11 +46,11 @@ export function addressObstacle(
 ): string | undefined {
   if (given === '') return undefined;
   const { host, port } = (isIP(given) === 0 && splitHostPort(given)) || { host: given, port: '' };
-  const ofInterface = addresses
+  const interfaceAddresses = addresses
     .split(' ')
     .filter((pair) => pair.startsWith(`${host}=`))
     .map((pair) => pair.slice(host.length + 1));
-  const wanted = isIP(addressText(host)) === 0 ? ofInterface : [addressText(host)];
+  const wanted = isIP(addressText(host)) === 0 ? interfaceAddresses : [addressText(host)];
   if (wanted.length === 0 && addresses !== '')
     return `--advertise-addr ${given} is neither an IP address nor an interface with an address on this server`;
   const member = members.find(({ ID }) => ID === nodeId);

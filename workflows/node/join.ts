@@ -1,5 +1,5 @@
 import { errorText } from '../../domain/common/errors.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { destinationLabel, isReachable, type Member } from './members.ts';
 import { swarmAt } from './record.ts';
@@ -15,15 +15,20 @@ export interface JoinOptions {
 export const ListenAddr = '0.0.0.0:2377';
 const updateTriesMax = 10;
 
-export const membersAt = (manager: Ask): Promise<readonly Member[]> => manager('GET', '/nodes');
+export const membersAt = (manager: SendRequest): Promise<readonly Member[]> =>
+  manager('GET', '/nodes');
 
-export async function join(server: Server, manager: Ask, options: JoinOptions): Promise<void> {
+export async function join(
+  server: Server,
+  manager: SendRequest,
+  options: JoinOptions,
+): Promise<void> {
   const role = options.manager === true ? 'Manager' : 'Worker';
   const { JoinTokens } = await swarmAt(manager);
   const RemoteAddrs = (await membersAt(manager))
     .filter(isReachable)
     .map(({ ManagerStatus }) => ManagerStatus?.Addr);
-  server.say(`joining the swarm at ${RemoteAddrs.join(', ')}`);
+  server.report(`joining the swarm at ${RemoteAddrs.join(', ')}`);
   const request = {
     ListenAddr,
     AdvertiseAddr: options.advertiseAddr,
@@ -31,7 +36,7 @@ export async function join(server: Server, manager: Ask, options: JoinOptions): 
     Availability: options.availability,
   };
   await server
-    .ask('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
+    .sendRequest('POST', '/swarm/join', { ...request, JoinToken: JoinTokens[role] })
     .catch((error: unknown) => {
       // a refusal is no network problem, and names its own remedy
       if (error instanceof HttpError && error.status === 400) throw error;
@@ -42,7 +47,7 @@ export async function join(server: Server, manager: Ask, options: JoinOptions): 
 }
 
 /** Waits for the node, and labels it with its SSH destination. An existing label stays, because a server could claim another node's ID. */
-export const register = (server: Server, manager: Ask): Promise<Member> =>
+export const register = (server: Server, manager: SendRequest): Promise<Member> =>
   changeSpec(server, manager, ({ Labels }) => ({
     Labels: { [destinationLabel]: server.name, ...Labels },
   }));
@@ -50,7 +55,7 @@ export const register = (server: Server, manager: Ask): Promise<Member> =>
 /** Waits for the server's node, and changes fields of its spec. Resolves with the node as it was before. */
 export async function changeSpec(
   server: Server,
-  manager: Ask,
+  manager: SendRequest,
   change: (spec: Member['Spec']) => Partial<Member['Spec']>,
 ): Promise<Member> {
   for (let tries = 1; ; tries++) {

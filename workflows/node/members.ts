@@ -75,7 +75,7 @@ export function addressOf(node: Member): SshAddress {
   return serverAddress(destination);
 }
 
-function named(nodes: readonly Member[], name: string): Member {
+function nodeNamed(nodes: readonly Member[], name: string): Member {
   const byId = nodes.find(({ ID }) => ID === name);
   const [node, other] = byId ? [byId] : nodes.filter((one) => nameOfMember(one) === name);
   if (node !== undefined && other === undefined) return node;
@@ -102,7 +102,7 @@ export const selectNodes = (
   nodes: readonly Member[],
   names: readonly string[],
 ): readonly Member[] =>
-  names.length === 0 ? nodes : [...new Set(names.map((name) => named(nodes, name)))];
+  names.length === 0 ? nodes : [...new Set(names.map((name) => nodeNamed(nodes, name)))];
 
 /**
  * Returns the nodes in `rank` order with their SSH addresses. Throws if one has no valid destination, or if `check` throws for one.

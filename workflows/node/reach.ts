@@ -2,7 +2,7 @@ import { destinationOf, type SshAddress } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import {
   labelCommand,
@@ -18,8 +18,8 @@ import { Server } from './server.ts';
 
 // Connects to nodes' servers over SSH, and runs the checks that precede an upgrade, a reboot or a retirement.
 
-export interface Reaching {
-  readonly manager: Ask;
+export interface ReachOptions {
+  readonly manager: SendRequest;
   readonly trust: readonly string[];
   /** The last sentence of each error. */
   readonly unchanged: string;
@@ -31,12 +31,12 @@ export type Reached = readonly [Server, Member];
 /** Connects to the servers of all nodes. Throws at the first one that cannot be reached, or has an obstacle. */
 export async function reachAll(
   steps: readonly Step[],
-  reaching: Reaching,
+  options: ReachOptions,
 ): Promise<readonly Reached[]> {
-  const { unchanged, obstacleOn } = reaching;
+  const { unchanged, obstacleOn } = options;
   const checked: Reached[] = [];
   for (const step of steps) {
-    const server = await reach(step, reaching).catch((error: unknown) => {
+    const server = await reach(step, options).catch((error: unknown) => {
       throw new Error(`${userMessage(error)}\n${unchanged}`);
     });
     const obstacle = obstacleOn?.(server);
@@ -49,7 +49,7 @@ export async function reachAll(
 /** Connects to a node's server, and checks that it is that node. */
 export async function reach(
   { node, address }: Step,
-  { manager, trust }: Pick<Reaching, 'manager' | 'trust'>,
+  { manager, trust }: Pick<ReachOptions, 'manager' | 'trust'>,
 ): Promise<Server> {
   const remedy = localRemedy(node);
   if (remedy !== undefined) progress(`Warning: ${remedy}`);
@@ -99,14 +99,14 @@ async function connect(
 export async function beforeRestart(
   server: Server,
   { ID }: Member,
-  manager: Ask,
+  manager: SendRequest,
 ): Promise<object | undefined> {
   const nodes = await manager<readonly Member[]>('GET', '/nodes');
   const obstacle = quorumObstacle(nodes, ID);
   if (obstacle !== undefined) throw new Error(obstacle);
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
   if (managers.some((node) => node.ID === ID) && managers.length < 3)
-    server.say(
+    server.report(
       'with fewer than 3 managers, the API pauses during the restart; containers keep running',
     );
   return unlockKeyOf(server);
@@ -114,11 +114,11 @@ export async function beforeRestart(
 
 /** Reads the unlock key from the server itself, so that a wrong destination cannot obtain it. Only a serving manager returns one. */
 export const unlockKeyOf = (server: Server): Promise<object | undefined> =>
-  server.ask<object>('GET', '/swarm/unlockkey').catch(() => undefined);
+  server.sendRequest<object>('GET', '/swarm/unlockkey').catch(() => undefined);
 
 export async function unlock(server: Server, key: object | undefined): Promise<void> {
   if ((await server.swarm()).LocalNodeState !== 'locked') return;
   if (key === undefined)
     throw new Error(`the manager is locked; run "${server.docker} swarm unlock"`);
-  await server.ask('POST', '/swarm/unlock', key);
+  await server.sendRequest('POST', '/swarm/unlock', key);
 }

@@ -23,7 +23,7 @@ export class RebootTurn {
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
     if (!labelOf(node, 'availability')) {
       const dependents = await swarm.call('node.dependents', { id: node.ID });
-      return new RebootTurn(swarm, node, await swarm.healthAround(node, dependents));
+      return new RebootTurn(swarm, node, await swarm.healthBaseline(node, dependents));
     }
     // An interrupted reboot may have stopped the node's services already, so their earlier health is read from a label.
     return new RebootTurn(swarm, node, awaitedIn(labelOf(node, 'services')));

@@ -1,4 +1,4 @@
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { progress, showStatus } from '../../client/progress.ts';
 import { requireServiceHealth } from '../../client/service-health.ts';
 import { outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
@@ -65,7 +65,7 @@ export async function rebootNodes(
     ordered.map(({ node }) => node),
   );
   const checked = await reachAll(ordered, {
-    manager: swarm.ask,
+    manager: swarm.sendRequest,
     trust: options.trust ?? [],
     unchanged: 'No node was rebooted.',
   });
@@ -147,7 +147,7 @@ async function reboot(
   const turn = await RebootTurn.of(swarm, node);
   let server = before;
   if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
-    const key = await beforeRestart(before, node, swarm.ask);
+    const key = await beforeRestart(before, node, swarm.sendRequest);
     await turn.vacate(jobWait);
     const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
     if (obstacle !== undefined) throw new Error(obstacle);
@@ -157,22 +157,25 @@ async function reboot(
   } else {
     // only a server that the user has named gets the key
     const isRecorded = destinationsOf(node).includes(server.name);
-    await untilStarted(server, isRecorded ? await swarm.ask('GET', '/swarm/unlockkey') : undefined);
+    await untilStarted(
+      server,
+      isRecorded ? await swarm.sendRequest('GET', '/swarm/unlockkey') : undefined,
+    );
   }
-  await untilReady(server, swarm.ask);
+  await untilReady(server, swarm.sendRequest);
   await turn.refill();
-  server.say('rebooted and ready');
+  server.report('rebooted and ready');
 }
 
 /** Reboots a server, and resolves with a new connection to it after its boot. */
 async function restart(before: Server): Promise<Server> {
-  before.say('rebooting');
+  before.report('rebooting');
   const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
   if (outcome.code !== sshFailed) outputOf(outcome, 'systemctl reboot');
   const address = serverAddress(before.name);
   const isBatch = !process.stdin.isTTY;
   let last = '';
-  const look = async (): Promise<Server | undefined> => {
+  const check = async (): Promise<Server | undefined> => {
     try {
       await SshConnection.to(address, { isBatch, isRetry: true });
       const server = await Server.connect(address, isBatch, () => undefined);
@@ -185,14 +188,14 @@ async function restart(before: Server): Promise<Server> {
     }
     return undefined;
   };
-  return waitFor(`${before.name} to boot`, look, limitS.boot).catch((error: unknown) => {
+  return waitFor(`${before.name} to boot`, check, limitS.boot).catch((error: unknown) => {
     throw new Error(`${userMessage(error)}: ${last}`, { cause: error });
   });
 }
 
 async function untilStarted(server: Server, key: object | undefined): Promise<void> {
-  const look = () => server.swarm().catch(() => undefined);
-  await waitFor(`natswarm on ${server.name} to start`, look, limitS.daemon).catch(() => {
+  const check = () => server.swarm().catch(() => undefined);
+  await waitFor(`natswarm on ${server.name} to start`, check, limitS.daemon).catch(() => {
     throw new Error(
       'the server has booted, but natswarm does not run; see "systemctl status natswarm" there',
     );

@@ -4,7 +4,7 @@ import type { DaemonHost } from '../../client/host.ts';
 import { knownServers } from '../../client/known-servers.ts';
 import { progress } from '../../client/progress.ts';
 import { destinationOf, isSsh, sshAddress } from '../../client/ssh-address.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
 
@@ -15,11 +15,15 @@ export const destinationsOf = ({ ID }: Member): readonly string[] =>
     .filter(({ nodeId }) => nodeId === ID)
     .map(({ destination }) => destination);
 
-export const swarmAt = (manager: Ask): Promise<ReturnType<typeof swarmView>> =>
+export const swarmAt = (manager: SendRequest): Promise<ReturnType<typeof swarmView>> =>
   manager('GET', '/swarm');
 
 /** Records a destination that the user has named or confirmed. */
-export async function record(destination: string, node: Member, manager: Ask): Promise<void> {
+export async function record(
+  destination: string,
+  node: Member,
+  manager: SendRequest,
+): Promise<void> {
   const { ID: swarmId } = await swarmAt(manager);
   const isManager = node.Spec.Role === 'manager';
   knownServers().add({ destination, swarmId, nodeId: node.ID, isManager });
@@ -29,15 +33,20 @@ export async function record(destination: string, node: Member, manager: Ask): P
  * Records an added server's destination if its node ID is credible, because a server can claim any ID. A manager proves its role by
  * knowing the join token. A worker is recorded only if it has no destination yet.
  */
-export async function recordAdded(server: Server, node: Member, manager: Ask): Promise<void> {
-  const tokenAt = async (ask: Ask): Promise<string> => (await swarmAt(ask)).JoinTokens.Manager;
+export async function recordAdded(
+  server: Server,
+  node: Member,
+  manager: SendRequest,
+): Promise<void> {
+  const tokenAt = async (sendRequest: SendRequest): Promise<string> =>
+    (await swarmAt(sendRequest)).JoinTokens.Manager;
   const isCredible =
     node.Spec.Role === 'manager'
-      ? (await tokenAt(manager)) === (await tokenAt(server.ask).catch(() => undefined))
+      ? (await tokenAt(manager)) === (await tokenAt(server.sendRequest).catch(() => undefined))
       : destinationsOf(node).length === 0;
   if (isCredible) await record(server.name, node, manager);
   else if (!destinationsOf(node).includes(server.name))
-    server.say(
+    server.report(
       `warning: not recorded, because it cannot prove that it is node ${nameOfMember(node)}`,
     );
 }
@@ -46,7 +55,7 @@ export async function recordAdded(server: Server, node: Member, manager: Ask): P
 export async function recordHost(
   { url }: DaemonHost,
   members: readonly Member[],
-  manager: Ask,
+  manager: SendRequest,
 ): Promise<void> {
   if (!isSsh(url)) return;
   const { Swarm: own } = await manager<ApiInfo>('GET', '/info');

@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import { findHost } from '../../client/ask-daemon.ts';
+import { findHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
 import { Interruption } from '../../client/interruption.ts';
 import { knownServers } from '../../client/known-servers.ts';
@@ -13,7 +13,7 @@ import { section } from '../../lib/columns.ts';
 import { followPush } from '../../sdk/image-push.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { pushLine } from '../push-image.ts';
-import { targetsBeside, moveVolumes } from '../volume/move.ts';
+import { rankTargetNodes, moveVolumes } from '../volume/move.ts';
 import {
   type Dependents,
   Maintenance,
@@ -71,8 +71,8 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   // a demoted node cannot remove itself
   const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
   const reach = async (one: Member): Promise<Server> => {
-    const reaching = { manager: swarm.ask, trust: options.trust ?? [], unchanged };
-    return (await reachAll(stepsFor([one], 'retired'), reaching))[0]?.[0] as Server;
+    const reachOptions = { manager: swarm.sendRequest, trust: options.trust ?? [], unchanged };
+    return (await reachAll(stepsFor([one], 'retired'), reachOptions))[0]?.[0] as Server;
   };
   const server = await reach(node);
   const heir = successor && (await reach(successor));
@@ -94,7 +94,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     !(await isConfirmed('Its pinned services stop briefly.', 'retire this node'))
   )
     return unchanged;
-  await empty(swarm, node, images, options)
+  await emptyNode(swarm, node, images, options)
     .then(() => leave(swarm, server, node))
     .catch((error: unknown) => {
       throw server.failure(error, 'The node may be paused. Run the command again to continue.');
@@ -201,17 +201,17 @@ async function pause(swarm: Maintenance, node: Member, options: RetireOptions): 
   }).finally(() => interruption.close());
 }
 
-async function empty(
+async function emptyNode(
   swarm: Maintenance,
   node: Member,
   images: readonly string[],
   options: RetireOptions,
 ): Promise<void> {
   const client = new Client(swarm.access.host);
-  const [heir] = await targetsBeside(client, node.ID);
+  const [heir] = await rankTargetNodes(client, node.ID);
   if (heir === undefined) throw new Error('no other node is active');
   const dependents = await swarm.call('node.dependents', { id: node.ID });
-  const awaited = new Map(await swarm.healthAround(node, dependents));
+  const awaited = new Map(await swarm.healthBaseline(node, dependents));
   // a global service may have no other node
   for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
   await pause(swarm, node, options);
@@ -237,23 +237,23 @@ async function empty(
 const canLeave = ({ facts }: Server): boolean => facts.readOnlyState === undefined;
 
 async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {
-  const until = (what: string, isSo: (one: Member) => boolean) => {
-    const look = () =>
-      swarm.ask<Member>('GET', `/nodes/${node.ID}`).then(
-        (one) => isSo(one) || undefined,
+  const until = (what: string, isDone: (one: Member) => boolean) => {
+    const check = () =>
+      swarm.sendRequest<Member>('GET', `/nodes/${node.ID}`).then(
+        (one) => isDone(one) || undefined,
         () => undefined,
       );
-    return waitFor(`${nameOfMember(node)} ${what}`, look, 120);
+    return waitFor(`${nameOfMember(node)} ${what}`, check, 120);
   };
   if (node.Spec.Role === 'manager') await swarm.update(node, { Role: 'worker' });
   await until('to become a worker', ({ ManagerStatus }) => ManagerStatus === undefined);
   if (!canLeave(server)) return;
-  await server.ask('POST', '/swarm/leave?force=true');
+  await server.sendRequest('POST', '/swarm/leave?force=true');
   await until('to leave', ({ Status }) => Status.State !== 'ready');
 }
 
 async function remove(swarm: Maintenance, node: Member, force = false): Promise<string> {
-  await swarm.ask('DELETE', `/nodes/${node.ID}?force=${force}`);
+  await swarm.sendRequest('DELETE', `/nodes/${node.ID}?force=${force}`);
   knownServers().update((all) => all.filter(({ nodeId }) => nodeId !== node.ID));
   return `Retired ${nameOfMember(node)}. Its disk keeps the old copies of its volumes; erase it before you give the server away.`;
 }

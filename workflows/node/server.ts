@@ -8,7 +8,7 @@ import { parseJson } from '../../lib/parse-json.ts';
 import { type DaemonHost, defaultSocket } from '../../client/host.ts';
 import { type Outcome, outcomeOf, SshConnection, sshFailed } from '../../client/ssh.ts';
 import { destinationOf, printable, type SshAddress } from '../../client/ssh-address.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { installerLibrary, programArchive } from './archive.ts';
 import { type Facts, factsIn, factsScript, loginScript, obstaclesScript } from './facts.ts';
@@ -50,7 +50,7 @@ export class Server {
   readonly facts: Facts;
   /** The API of its daemon. */
   readonly host: DaemonHost;
-  readonly ask: Ask;
+  readonly sendRequest: SendRequest;
   /** Starts a command as root. */
   readonly start: Start;
 
@@ -58,7 +58,7 @@ export class Server {
     this.name = name;
     this.facts = facts;
     this.host = host;
-    this.ask = new Client(host).ask;
+    this.sendRequest = new Client(host).sendRequest;
     this.start = start;
   }
 
@@ -69,13 +69,13 @@ export class Server {
   static async connect(
     address: SshAddress,
     isBatch = false,
-    tell: (line: string) => unknown = progress,
+    notify: (line: string) => unknown = progress,
   ): Promise<Server> {
     const name = destinationOf(address);
-    tell(`${name}: checking the server`);
+    notify(`${name}: checking the server`);
     const ssh = await SshConnection.to(address, { isBatch });
     if (ssh.hasGreeting)
-      tell(
+      notify(
         `${name}: warning: the login shell prints text, so the docker CLI cannot connect to this server. Remove that output from ~/.bashrc or the shell's other startup files`,
       );
     const read = async (start: Start, script: string, input?: Buffer): Promise<Facts> =>
@@ -87,7 +87,7 @@ export class Server {
     const asRoot = login.uid === '0' ? asUser : await throughSudo(ssh, name, isBatch);
     const tunnel = await ssh.relay(defaultSocket, asRoot);
     const host = { url: defaultSocket, from: name, tunnel };
-    const info = await new Client(host).ask<ApiInfo>('GET', '/info').catch(() => undefined);
+    const info = await new Client(host).sendRequest<ApiInfo>('GET', '/info').catch(() => undefined);
     const { NodeID: nodeId, NodeAddr: nodeAddr = '' } = info?.Swarm ?? {};
     const facts = {
       ...login,
@@ -104,7 +104,7 @@ export class Server {
     return `docker -H ${shellWord(`ssh://${this.name}${defaultSocket}`)}`;
   }
 
-  say(line: string): void {
+  report(line: string): void {
     progress(`${this.name}: ${printable(line)}`);
   }
 
@@ -114,11 +114,14 @@ export class Server {
   }
 
   async swarm(): Promise<ApiInfo['Swarm']> {
-    return (await this.ask<ApiInfo>('GET', '/info')).Swarm;
+    return (await this.sendRequest<ApiInfo>('GET', '/info')).Swarm;
   }
 
   async runsThisVersion(): Promise<boolean> {
-    const { Labels } = await this.ask<{ readonly Labels?: readonly string[] }>('GET', '/info');
+    const { Labels } = await this.sendRequest<{ readonly Labels?: readonly string[] }>(
+      'GET',
+      '/info',
+    );
     return Labels?.includes(`natswarm.version=${version}`) === true;
   }
 
@@ -129,7 +132,7 @@ export class Server {
   }
 
   /** Installs this version unless it already runs or the server is a node. Only `node upgrade` restarts nodes, as it checks the quorum. */
-  async provide(isVerbose = false): Promise<void> {
+  async ensureInstalled(isVerbose = false): Promise<void> {
     if (this.facts.nodeId === undefined && !(await this.runsThisVersion().catch(() => false)))
       await this.install(isVerbose);
   }
@@ -137,19 +140,19 @@ export class Server {
   /** Installs this version, and restarts the daemon. Prints the installer's steps; its whole output if it fails or `isVerbose`. */
   async install(isVerbose = false): Promise<void> {
     if (this.facts.package === undefined) {
-      this.say(`installing natswarm ${version}`);
+      this.report(`installing natswarm ${version}`);
       const archive = await programArchive();
       const child = this.start(['bash', '--norc', '-c', installScript]);
       createInterface(child.stdout).on('line', (line) => {
-        if (isVerbose) this.say(`  ${line}`);
-        else if (/^(?:==>|warning:) /.test(line)) this.say(line.replace(/^==> /, ''));
+        if (isVerbose) this.report(`  ${line}`);
+        else if (/^(?:==>|warning:) /.test(line)) this.report(line.replace(/^==> /, ''));
       });
       const outcome = await outcomeOf(child, archive);
       if (outcome.code !== 0 && !isVerbose)
-        for (const line of outcome.stdout.trimEnd().split('\n')) this.say(`  ${line}`);
+        for (const line of outcome.stdout.trimEnd().split('\n')) this.report(`  ${line}`);
       outputOf(outcome, `the installation (log: ${installLog})`);
     } else {
-      this.say('starting the installed Debian package');
+      this.report('starting the installed Debian package');
       outputOf(await outcomeOf(this.start(['sh', '-c', startPackageScript])), 'the start');
     }
     if (!(await this.runsThisVersion()))
@@ -170,13 +173,13 @@ export class Server {
   async grantAccess(): Promise<void> {
     const { uid, user = '', groups = '' } = this.facts;
     if (uid === '0' || groups.split(' ').includes('docker')) return;
-    this.say(`adding ${user} to the docker group`);
+    this.report(`adding ${user} to the docker group`);
     outputOf(await outcomeOf(this.start(['usermod', '-aG', 'docker', '--', user])), 'usermod');
   }
 
   /** Runs `natswarm doctor` on the server and returns its findings. */
   async doctor(): Promise<readonly Finding[]> {
-    this.say('running natswarm doctor');
+    this.report('running natswarm doctor');
     const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];
     const outcome = await outcomeOf(this.start(doctor));
     // it exits with 1 if it finds a problem

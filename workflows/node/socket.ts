@@ -17,15 +17,15 @@ export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptio
 /** Has natswarm serve the server's Docker socket, which restarts its engine and its daemon, or prints how to do that. */
 export async function provideSocket(server: Server, options: SocketOptions): Promise<void> {
   if (takesSocket(server.facts, options)) {
-    server.say('taking the Docker socket');
+    server.report('taking the Docker socket');
     const flags = server.facts.dockerSocket === undefined ? ['--live-restore'] : [];
     const outcome = await outcomeOf(
       server.start(['bash', '--norc', '-c', script, 'take', ...flags]),
     );
-    for (const line of outcome.stdout.trimEnd().split('\n')) server.say(`  ${line}`);
+    for (const line of outcome.stdout.trimEnd().split('\n')) server.report(`  ${line}`);
     outputOf(outcome, takeSocketCommand);
   } else if (server.facts.dockerSocket !== 'natswarm')
-    server.say(
+    server.report(
       `the Docker socket does not reach the swarm. For the docker CLI and tools such as Traefik, run there: sudo ${takeSocketCommand}`,
     );
 }

@@ -1,5 +1,5 @@
-import { type Ask, callsOver } from '../../client/client.ts';
-import { during } from '../../client/progress.ts';
+import { type SendRequest, callsOver } from '../../client/client.ts';
+import { withProgress } from '../../client/progress.ts';
 import { problemLines, uncheckedLabel } from '../../domain/orchestration/network/tunnel-checks.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { changeSpec, join, type JoinOptions, membersAt } from './join.ts';
@@ -9,7 +9,7 @@ import type { Server } from './server.ts';
 
 const isUnchecked = ({ Spec }: Member): boolean => Spec.Labels?.[uncheckedLabel] !== undefined;
 
-export const isSwarmEncrypted = async (manager: Ask): Promise<boolean> =>
+export const isSwarmEncrypted = async (manager: SendRequest): Promise<boolean> =>
   (await swarmAt(manager)).TrafficEncrypted === true;
 
 /**
@@ -24,7 +24,7 @@ export const optOutObstacle = (nodes: readonly Member[]): string | undefined =>
 /** Joins a server to an encrypted swarm. It gets no tasks until `admit` has checked its tunnel. */
 export async function joinUnchecked(
   server: Server,
-  manager: Ask,
+  manager: SendRequest,
   options: JoinOptions,
 ): Promise<void> {
   await join(server, manager, { ...options, availability: 'pause' });
@@ -34,10 +34,10 @@ export async function joinUnchecked(
 }
 
 /** Lets a node that has joined unchecked receive tasks. Rejects if its tunnel does not reach all ready nodes. */
-export async function admit(server: Server, node: Member, manager: Ask): Promise<void> {
+export async function admit(server: Server, node: Member, manager: SendRequest): Promise<void> {
   if (!isUnchecked(node)) {
     const resume = `docker node update --availability active ${shellWord(nameOfMember(node))}`;
-    if (node.Spec.Availability === 'pause') server.say(`it is paused; "${resume}" resumes it`);
+    if (node.Spec.Availability === 'pause') server.report(`it is paused; "${resume}" resumes it`);
     return;
   }
   if (await isSwarmEncrypted(manager)) await checkTunnel(server, node, manager);
@@ -47,8 +47,8 @@ export async function admit(server: Server, node: Member, manager: Ask): Promise
   });
 }
 
-async function checkTunnel(server: Server, { ID }: Member, manager: Ask): Promise<void> {
-  const { Problems } = await during(
+async function checkTunnel(server: Server, { ID }: Member, manager: SendRequest): Promise<void> {
+  const { Problems } = await withProgress(
     `checking the tunnel of ${server.name}`,
     callsOver(manager)('encryption.check', { node: ID }),
   );
@@ -59,5 +59,5 @@ async function checkTunnel(server: Server, { ID }: Member, manager: Ask): Promis
   );
   const heading = 'it stays paused and gets no tasks, because it cannot encrypt its traffic:';
   if (problems.length > 0) throw new Error([heading, ...problemLines(problems)].join('\n'));
-  server.say('its overlay traffic is encrypted');
+  server.report('its overlay traffic is encrypted');
 }

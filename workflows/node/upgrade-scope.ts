@@ -1,5 +1,5 @@
 /** Finds the servers that `natswarm node upgrade` changes, before it changes any. */
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { printable } from '../../client/ssh-address.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { version } from '../../daemon/version.ts';
@@ -45,7 +45,7 @@ const obstacleOn = ({ facts }: Server): string | undefined => upgradeObstacle(fa
 export async function upgradeScope(
   nodes: readonly Member[],
   selection: Selection,
-  manager: Ask,
+  manager: SendRequest,
 ): Promise<UpgradeScope> {
   const { names, reinstall, trust } = selection;
   const isAll = names.length === 0;
@@ -77,7 +77,7 @@ export async function upgradeScope(
 async function examine(
   node: Member,
   { names, trust }: Selection,
-  manager: Ask,
+  manager: SendRequest,
 ): Promise<Server | string> {
   const isAll = names.length === 0;
   const later = `run "natswarm node upgrade ${shellWord(nameOfMember(node))}"`;

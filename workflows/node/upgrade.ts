@@ -5,8 +5,8 @@ import {
   type ServicePorts,
 } from '../../domain/orchestration/network/dormant-rules.ts';
 import { counted } from '../../domain/common/words.ts';
-import { findHostOfAnyVersion } from '../../client/ask-daemon.ts';
-import { type Ask, Client } from '../../client/client.ts';
+import { findHostOfAnyVersion } from '../../client/daemon-request.ts';
+import { type SendRequest, Client } from '../../client/client.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import { progress } from '../../client/progress.ts';
 import { printable } from '../../client/ssh-address.ts';
@@ -33,7 +33,7 @@ export async function upgradeNodes(
   names: readonly string[],
   options: UpgradeOptions,
 ): Promise<string | Summary> {
-  const manager = new Client(await findHostOfAnyVersion(options.host)).ask;
+  const manager = new Client(await findHostOfAnyVersion(options.host)).sendRequest;
   const upgraded = await upgradeSelected(names, manager, options);
   const encryption = await settleEncryption(manager, options);
   return encryption ? { ...encryption, text: `${upgraded}\n${encryption.text}` } : upgraded;
@@ -41,7 +41,7 @@ export async function upgradeNodes(
 
 async function upgradeSelected(
   names: readonly string[],
-  manager: Ask,
+  manager: SendRequest,
   { force = false, reinstall = false, trust = [], verbose = false }: UpgradeOptions,
 ): Promise<string> {
   const nodes = await membersAt(manager);
@@ -60,7 +60,7 @@ async function upgradeSelected(
 /** Lists the firewall rules that the upgrade would put in force, and throws unless the user accepts that. */
 async function confirmDormantRules(
   servers: readonly Server[],
-  manager: Ask,
+  manager: SendRequest,
   isForced: boolean,
 ): Promise<void> {
   const affected: ServerRules[] = [];
@@ -83,7 +83,7 @@ async function confirmDormantRules(
  */
 async function upgradeInTurn(
   reached: readonly Reached[],
-  selected: Ask,
+  selected: SendRequest,
   isVerbose: boolean,
 ): Promise<void> {
   const managers = reached.flatMap(([server, node]) => (isManager(node) ? [server] : []));
@@ -107,7 +107,7 @@ async function upgradeInTurn(
         `Stopped after upgrading ${count}. Run the command again to continue.`,
       );
     }
-    server.say('upgraded and ready');
+    server.report('upgraded and ready');
     pending.delete(next);
   }
 }
@@ -121,13 +121,13 @@ function firstDue(pending: readonly Reached[], nodes: readonly Member[]): Reache
 
 /** Returns a request function that retries a failure on each server, so use it only for reads. It rejects with the first error. */
 const withFallbacks =
-  (selected: Ask, servers: readonly Server[]): Ask =>
+  (selected: SendRequest, servers: readonly Server[]): SendRequest =>
   async <T>(method: string, path: string): Promise<T> => {
     try {
       return await selected<T>(method, path);
     } catch (error) {
-      for (const { ask } of servers) {
-        const response = await ask<T>(method, path).catch(() => undefined);
+      for (const { sendRequest } of servers) {
+        const response = await sendRequest<T>(method, path).catch(() => undefined);
         if (response !== undefined) return response;
       }
       throw error;

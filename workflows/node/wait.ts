@@ -1,6 +1,6 @@
 import { waitFor } from '../../client/wait.ts';
 import { errorText } from '../../domain/common/errors.ts';
-import type { Ask } from '../../client/client.ts';
+import type { SendRequest } from '../../client/client.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { isHealthy, type Member } from './members.ts';
 import type { Server } from './server.ts';
@@ -10,7 +10,7 @@ const limitS = 120;
 /** Waits until both the server and the swarm's managers report the node as ready. */
 export function untilReady(
   server: Server,
-  manager: Ask,
+  manager: SendRequest,
   isExpected: (node: Member) => boolean = () => true,
 ): Promise<Member> {
   let last = '';
@@ -22,7 +22,7 @@ export function untilReady(
       const path = `/nodes/${encodeURIComponent(NodeID)}`;
       const node = await manager<Member>('GET', path);
       // a manager serves reads only after it has caught up with the leader
-      if (node.Spec.Role === 'manager') await server.ask('GET', path);
+      if (node.Spec.Role === 'manager') await server.sendRequest('GET', path);
       return isHealthy(node) && isExpected(node) ? node : undefined;
     } catch (error) {
       last = errorText(error);

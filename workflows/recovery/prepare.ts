@@ -1,5 +1,5 @@
 import { Client } from '../../client/client.ts';
-import { during } from '../../client/progress.ts';
+import { withProgress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
 import { version } from '../../daemon/version.ts';
 import type { SwarmRestore } from '../../domain/model/swarm-restore.ts';
@@ -48,7 +48,7 @@ export async function prepare(
       addressObstacle(server.facts, [], options.advertiseAddr ?? '');
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
   }
-  const on = <T>(server: Server, work: Promise<T>): Promise<T> =>
+  const withServerError = <T>(server: Server, work: Promise<T>): Promise<T> =>
     work.catch((error: unknown) => {
       throw server.failure(error, unchanged);
     });
@@ -57,20 +57,20 @@ export async function prepare(
   const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
   const read = async () => {
     const restic = await resticOn(first);
-    first.say('reading the backups');
+    first.report('reading the backups');
     const saved = await readState(file, restic, before);
     return {
       saved,
       found: members.length > 0 ? undefined : await readVolumes(file, saved, restic, before),
     };
   };
-  const [{ saved, found }] = await during(
+  const [{ saved, found }] = await withProgress(
     'reading the backups',
     Promise.all([
-      on(first, read()),
+      withServerError(first, read()),
       // each server restores its own volumes
       ...others.map((server) =>
-        on(
+        withServerError(
           server,
           resticOn(server).then((restic) => openState(file, restic)),
         ),
@@ -118,7 +118,7 @@ async function begunPlan(
   if (manager === undefined) throw foreign(members[0] as Server);
   const nodes = await waitFor(
     `the leader of ${manager.name}`,
-    () => membersAt(manager.ask).catch(() => undefined),
+    () => membersAt(manager.sendRequest).catch(() => undefined),
     leaderLimitS,
   );
   const { RepositoryID, Plan } = await new Client(manager.host)

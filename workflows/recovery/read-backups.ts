@@ -135,14 +135,14 @@ export async function readVolumes(
   };
   const problemOf = (error: unknown): never[] | string =>
     isAbsentRepository(error) ? [] : errorText(error);
-  const [ofImages, ...found] = await Promise.all([
+  const [imagesProblem, ...found] = await Promise.all([
     open(...imageRepository({ ...file, settings })).then(() => [], problemOf),
     ...lostVolumes(store).map(async ({ id }) => [id, await list(id).catch(problemOf)] as const),
   ]);
   if (
-    typeof ofImages === 'string' &&
+    typeof imagesProblem === 'string' &&
     found.every(([, one]) => typeof one === 'string' || one.length === 0)
   )
-    throw new Error(`cannot open the backups of images and volumes: ${ofImages}`);
+    throw new Error(`cannot open the backups of images and volumes: ${imagesProblem}`);
   return new Map(found);
 }

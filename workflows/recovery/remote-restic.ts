@@ -35,7 +35,7 @@ exec "$@" </dev/null 3<&-`;
 export async function resticOn(server: Server): Promise<RemoteRestic> {
   const holder = server.start(['bash', '--norc', '-c', installerLibrary() + findScript]);
   for await (const line of createInterface(holder.stdout)) {
-    if (line === 'downloading') server.say('downloading restic into a temporary directory');
+    if (line === 'downloading') server.report('downloading restic into a temporary directory');
     if (line.startsWith('restic='))
       return { path: line.slice('restic='.length), launch: launcherOn(server) };
   }
@@ -54,11 +54,11 @@ const launcherOn =
     child.stdin.write(
       `${Buffer.from(shellCommand(['export', ...variables])).toString('base64')}\n`,
     );
-    let said = '';
+    let stderrTail = '';
     const kill = (): unknown => child.stdin.end();
     child.stderr.on(
       'data',
-      (text: string) => giveUpOn?.test((said = (said + text).slice(-4_096))) && kill(),
+      (text: string) => giveUpOn?.test((stderrTail = (stderrTail + text).slice(-4_096))) && kill(),
     );
     scope.addEventListener('abort', kill, { once: true });
     const done = child.ended.then((exit) => requireSuccess('restic', exit));

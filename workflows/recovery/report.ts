@@ -8,7 +8,7 @@ import { untrackedData } from '../../domain/volumes/recovery/uncovered.ts';
 import { drillRefusal } from '../../domain/orchestration/scheduler/drill.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { counted } from '../../domain/common/words.ts';
-import { volumeWord } from '../../domain/orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../domain/orchestration/volume-placement/directories.ts';
 import { sizeText, summaryText } from '../../domain/orchestration/volume-placement/overwrite.ts';
 import { columns, section } from '../../lib/columns.ts';
 import type { Server } from '../node/server.ts';
@@ -27,7 +27,7 @@ const timeText = (at: number): string =>
 const text = (lines: readonly string[]): string => lines.map(printableLine).join('\n');
 
 const volumeRow = ({ name, destination, snapshot }: RestoreVolume): readonly string[] => [
-  volumeWord(name),
+  volumeDisplayName(name),
   `as of ${timeText(snapshot?.at ?? 0)}`,
   bytes(snapshot?.bytes ?? 0),
   `on ${destination}`,
@@ -77,7 +77,7 @@ export function planText(
     replaces.length > 0 ? `replaces ${replaces.map(({ hostname }) => hostname).join(', ')}` : 'new',
   ]);
   const missing = volumes.flatMap(({ name, problem }) =>
-    problem ? `${volumeWord(name)}: ${problem}` : [],
+    problem ? `${volumeDisplayName(name)}: ${problem}` : [],
   );
   const services = [...saved.store.list('service')].filter((service) => !isJob(service));
   const title = `${isDrill ? 'drill' : 'restore'} of the swarm's state as of ${timeText(asOf)}, with ${counted(services.length, 'service')}`;
@@ -123,7 +123,7 @@ function problemsOf(
   const lost = volumes.filter(isLost).map(({ ID, Copies }) => {
     const node = Copies.length > 1 ? ' --node NODE' : '';
     const why = volumeErrors.get(ID) ?? plan.volumes.find(({ name }) => name === ID)?.problem;
-    return `volume ${volumeWord(ID)}: ${why}. To start empty, run "natswarm volume release ${shellWord(volumeWord(ID))}${node}"`;
+    return `volume ${volumeDisplayName(ID)}: ${why}. To start empty, run "natswarm volume release ${shellWord(volumeDisplayName(ID))}${node}"`;
   });
   const stopped = services.filter((one) => one.problem !== undefined && !omitted.includes(one));
   return [
@@ -218,9 +218,12 @@ export function resultText(
     ...nextSteps(result, saved),
   ];
   // in a drill, the user's context still leads to the real swarm
-  const aimed = (line: string): string =>
+  const withDrillHost = (line: string): string =>
     line
       .replaceAll('"natswarm ', `"natswarm -H ssh://${shellWord(result.founder.name)} `)
       .replaceAll(/"docker (?!-H)/g, `"${result.founder.docker} `);
-  return { text: text(plan.isDrill ? lines.map(aimed) : lines), isComplete: problems.length === 0 };
+  return {
+    text: text(plan.isDrill ? lines.map(withDrillHost) : lines),
+    isComplete: problems.length === 0,
+  };
 }

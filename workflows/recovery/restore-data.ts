@@ -9,9 +9,9 @@ import {
 } from '../../domain/interface/operations/local-volume.ts';
 import {
   nestingLevels,
-  volumeWord,
+  volumeDisplayName,
 } from '../../domain/orchestration/volume-placement/directories.ts';
-import { changeVolume, untilResult } from '../volume/follow.ts';
+import { changeVolume, pollUntilResult } from '../volume/follow.ts';
 
 const reportEveryMs = 2_000;
 
@@ -52,16 +52,18 @@ async function restoreAtOnce(
     try {
       const id = volume.Transfer?.ID ?? (await changeVolume(client, 'volume.restore', request));
       transfers.set(name, { id, total: snapshot.bytes });
-      showStatus(`${volumeWord(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`);
+      showStatus(
+        `${volumeDisplayName(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`,
+      );
     } catch (error) {
       errors.set(name, errorText(error));
     }
   }
-  const said = new Map<string, number>();
-  let saidAt = Date.now();
+  const reportedBytes = new Map<string, number>();
+  let reportedAt = Date.now();
   const follow = (volumes: readonly LocalVolume[]): true | undefined => {
-    const isDue = Date.now() - saidAt >= reportEveryMs;
-    if (isDue) saidAt = Date.now();
+    const isDue = Date.now() - reportedAt >= reportEveryMs;
+    if (isDue) reportedAt = Date.now();
     for (const [name, { id, total }] of transfers)
       try {
         const volume = volumes.find(({ ID }) => ID === name);
@@ -69,12 +71,12 @@ async function restoreAtOnce(
         const copied = volume.Transfer?.CopiedBytes ?? 0;
         if (hasTransferEnded(volume, id)) {
           transfers.delete(name);
-          showStatus(`${volumeWord(name)}: restored`);
+          showStatus(`${volumeDisplayName(name)}: restored`);
           if (volume.LastTransfer?.Warning)
-            showWarning(`${volumeWord(name)}: ${volume.LastTransfer.Warning}`);
-        } else if (isDue && copied > (said.get(name) ?? 0)) {
-          said.set(name, copied);
-          showStatus(`${volumeWord(name)}: ${bytes(copied)} of ${bytes(total)}`);
+            showWarning(`${volumeDisplayName(name)}: ${volume.LastTransfer.Warning}`);
+        } else if (isDue && copied > (reportedBytes.get(name) ?? 0)) {
+          reportedBytes.set(name, copied);
+          showStatus(`${volumeDisplayName(name)}: ${bytes(copied)} of ${bytes(total)}`);
         }
       } catch (error) {
         transfers.delete(name);
@@ -82,6 +84,6 @@ async function restoreAtOnce(
       }
     return transfers.size === 0 || undefined;
   };
-  await untilResult(() => client.call('volume.list', {}), follow);
+  await pollUntilResult(() => client.call('volume.list', {}), follow);
   return errors;
 }

@@ -4,7 +4,7 @@ import { knownServers } from '../../client/known-servers.ts';
 import { progress } from '../../client/progress.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import type { ApiDomain } from '../../domain/model/api-domain.ts';
-import { type RecoveryFile, recoveryFileIn } from '../../domain/volumes/recovery/file.ts';
+import { type RecoveryFile, parseRecoveryFile } from '../../domain/volumes/recovery/file.ts';
 import { isConfirmed } from '../../client/confirm.ts';
 import type { Summary } from '../summary.ts';
 import { prepareContext } from '../node/context.ts';
@@ -16,7 +16,7 @@ import { Server } from '../node/server.ts';
 import { provideSocket, type SocketOptions } from '../node/socket.ts';
 import { isSwarmEncrypted } from '../node/tunnel.ts';
 import { requireServiceHealth } from '../../client/service-health.ts';
-import { untilResult } from '../volume/follow.ts';
+import { pollUntilResult } from '../volume/follow.ts';
 import { restoreImages } from './images.ts';
 import { type PlanOptions, prepare, type Prepared } from './prepare.ts';
 import { measurePresentData } from './present-data.ts';
@@ -38,7 +38,7 @@ const siteLimitMs = 30_000;
 function fileIn(path: string): RecoveryFile {
   const content = readFileSync(path);
   try {
-    return recoveryFileIn(content);
+    return parseRecoveryFile(content);
   } catch (error) {
     throw new Error(`cannot use ${path}: ${errorText(error)}`, { cause: error });
   }
@@ -80,7 +80,7 @@ export async function restoreSwarm(
   // A drill's servers are not recorded: a drill has the real swarm's ID, so commands would fail over to it.
   if (useContext) {
     knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
-    for (const [server, node] of nodes) await record(server.name, node, founder.ask);
+    for (const [server, node] of nodes) await record(server.name, node, founder.sendRequest);
     await founder.grantAccess().then(useContext);
   }
   return step(founder, fill(nodes, prepared, options));
@@ -96,7 +96,7 @@ async function formSwarm(
   const [founder] = servers as [Server];
   const provide = async (server: Server): Promise<void> => {
     const isNew = server.facts.nodeId === undefined;
-    await server.provide(verbose);
+    await server.ensureInstalled(verbose);
     // an earlier run may still be restoring volumes on a member, which a restart would interrupt
     await provideSocket(server, isNew ? options : { takeSocket: false });
     if (server !== founder) return;
@@ -111,11 +111,11 @@ async function formSwarm(
     const enter = async (): Promise<Member> => {
       const manager = plan.servers[i]?.isManager === true;
       if (await server.isOutside())
-        await join(server, founder.ask, { manager, advertiseAddr, availability: 'pause' });
-      return register(server, founder.ask);
+        await join(server, founder.sendRequest, { manager, advertiseAddr, availability: 'pause' });
+      return register(server, founder.sendRequest);
     };
     const node = await step(server, enter());
-    server.say(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
+    server.report(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
     nodes.set(server, node);
   }
   return nodes;
@@ -136,8 +136,8 @@ async function fill(
     restoreImages(client).then(() => undefined, errorText),
     // a closed port must not keep the data from being restored, and the swarm's other problems are expected until then
     ...servers.map((server) =>
-      checkHealth(server, founder.ask, isConnection).catch((error: unknown) =>
-        server.say(`warning: ${errorText(error)}`),
+      checkHealth(server, founder.sendRequest, isConnection).catch((error: unknown) =>
+        server.report(`warning: ${errorText(error)}`),
       ),
     ),
   ]);
@@ -145,7 +145,7 @@ async function fill(
   const services = await untilRunning(client);
   const domains = await checkedDomains(client);
   // a single node works without WireGuard
-  const usesTunnel = nodes.size > 1 && (await isSwarmEncrypted(founder.ask));
+  const usesTunnel = nodes.size > 1 && (await isSwarmEncrypted(founder.sendRequest));
   const tunnelProblems = usesTunnel ? (await client.call('encryption.check', {})).Problems : [];
   const addresses = new Map(
     [...nodes].map(([{ name, facts }, { Status }]) => [
@@ -174,7 +174,7 @@ async function fill(
 
 function checkedDomains(client: Client): Promise<readonly ApiDomain[]> {
   const end = Date.now() + siteLimitMs;
-  return untilResult(
+  return pollUntilResult(
     () => client.call('proxy.list', {}),
     (domains) =>
       domains.some(({ Status }) => Status === 'pending') && Date.now() < end ? undefined : domains,

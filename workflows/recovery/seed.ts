@@ -42,7 +42,7 @@ export async function seed(
   restore: SwarmRestore,
   advertiseAddr = '',
 ): Promise<void> {
-  server.say("restoring the swarm's state");
+  server.report("restoring the swarm's state");
   const { backup, store, images, settings: text } = saved;
   const settings = { text, data: Buffer.from(text).toString('base64') };
   const objects = restoredState(store, { restore, images, settings, now: Date.now() });
@@ -61,9 +61,9 @@ const startLimitS = 60;
 
 /** Waits for a node's daemon, and unlocks it with the backup's key. With autolock, a manager starts locked. */
 export async function untilUnlocked(server: Server, { store }: SavedState): Promise<void> {
-  const look = () => server.swarm().catch(() => undefined);
-  const { LocalNodeState } = await waitFor(`the daemon of ${server.name}`, look, startLimitS);
+  const readSwarm = () => server.swarm().catch(() => undefined);
+  const { LocalNodeState } = await waitFor(`the daemon of ${server.name}`, readSwarm, startLimitS);
   if (LocalNodeState !== 'locked') return;
-  server.say('unlocking the manager');
-  await server.ask('POST', '/swarm/unlock', { UnlockKey: store.cluster()?.unlockKey });
+  server.report('unlocking the manager');
+  await server.sendRequest('POST', '/swarm/unlock', { UnlockKey: store.cluster()?.unlockKey });
 }

@@ -78,9 +78,9 @@ export async function prepareRestore(
       ({ subnets }) => subnets,
       () => [],
     );
-  const asked = { ...config, dataPathAddr: '' };
+  const requested = { ...config, dataPathAddr: '' };
   try {
-    return await ownAddresses(config, engineSubnets, asked, interfaces);
+    return await ownAddresses(config, engineSubnets, requested, interfaces);
   } catch (error) {
     throw new Error(`${errorText(error)}; specify an address with --advertise-addr`, {
       cause: error,

@@ -4,7 +4,7 @@
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { ApiInfo } from '../../api/view/info.ts';
-import { askJson, engineHost } from '../../client/ask-daemon.ts';
+import { requestJson, engineHost } from '../../client/daemon-request.ts';
 import { poll } from '../../client/wait.ts';
 import { readExitRecord, writeExitRecord } from '../../daemon/exit-record.ts';
 import { recordExits } from '../../domain/orchestration/sessions/interruption.ts';
@@ -30,12 +30,12 @@ export async function beforeEngineStops(
   isShutdown: boolean,
 ): Promise<void> {
   const host = engineHost((await engineSocket(machine)) ?? dockerSocket);
-  const get: Get = (path) => askJson(host, { method: 'GET', path });
+  const get: Get = (path) => requestJson(host, { method: 'GET', path });
   if (isShutdown) {
     // The daemon ends its session, so that other nodes send no more traffic here. This fails if it is not running.
     await runProcess(['systemctl', 'kill', '--kill-who=main', '-s', 'USR2', 'natswarm.service']);
     await disableLiveRestore(machine, enginePid, get).catch((error: unknown) =>
-      machine.say(`Containers will be stopped after the engine: ${errorText(error)}`),
+      machine.printLine(`Containers will be stopped after the engine: ${errorText(error)}`),
     );
   }
   if (await hasLiveRestore(get)) await listSurvivors(get);

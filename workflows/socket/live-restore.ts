@@ -25,12 +25,12 @@ export async function setLiveRestore(machine: ServiceMachine, isOn: boolean): Pr
   requireNoSwarm(info);
   const path = await configPath(machine);
   const before = machine.read(path);
-  const look = async (): Promise<true | undefined> =>
+  const checkReloaded = async (): Promise<true | undefined> =>
     (await engineInfo(machine)).LiveRestoreEnabled === isOn || undefined;
   try {
     machine.write(path, withSetting(before, setting, isOn));
     await machine.systemctl('reload', 'docker.service');
-    await waitFor('Docker Engine to reload', look, reloadLimitS);
+    await waitFor('Docker Engine to reload', checkReloaded, reloadLimitS);
     return true;
   } catch (error) {
     // the engine rejects a setting that is also on its command line, and would do so at its next start
@@ -46,7 +46,7 @@ export async function enableLiveRestore(machine: ServiceMachine): Promise<void> 
   await requireValidEngineConfig(machine);
   const path = await configPath(machine);
   if (settingsIn(machine.read(path))[setting] === false) return;
-  if (await setLiveRestore(machine, true)) machine.say(`Enabled ${setting} in ${path}.`);
+  if (await setLiveRestore(machine, true)) machine.printLine(`Enabled ${setting} in ${path}.`);
 }
 
 /** Enables `live-restore` for the duration of `restart`, if containers need it. */

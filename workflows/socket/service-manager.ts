@@ -6,7 +6,7 @@ import { Client } from '../../client/client.ts';
 import { anyError, retry } from '../../client/wait.ts';
 import { readText } from '../../daemon/read-text.ts';
 import { timeoutSignal } from '../../lib/clock.ts';
-import { askHost, engineHost } from '../../client/ask-daemon.ts';
+import { requestHost, engineHost } from '../../client/daemon-request.ts';
 import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
@@ -49,8 +49,8 @@ async function validateEngine(configPath: string): Promise<void> {
   if (exit?.code) throw new Error(exit.stderr);
 }
 
-export const answers = (socketPath: string): Promise<boolean> =>
-  askHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
+export const responds = (socketPath: string): Promise<boolean> =>
+  requestHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
     () => true,
     () => false,
   );
@@ -78,29 +78,30 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
     writeFile(path, text);
   },
   systemctl,
-  answers,
+  responds,
   commandOf: (pid) => argumentsOf(pid).join(' '),
   validateEngine,
   get<T>(socket: string, path: string) {
     const client = new Client(engineHost(socket), timeoutSignal(limitsMs.answer));
-    return retry(() => client.get<T>(path), { limitMs: limitsMs.answer, mayPass: anyError }).catch(
-      (cause: unknown) => {
-        throw new Error(
-          `no response on ${socket}; check the logs with: journalctl -u docker -u natswarm`,
-          { cause },
-        );
-      },
-    );
+    return retry(() => client.get<T>(path), {
+      limitMs: limitsMs.answer,
+      isRetryable: anyError,
+    }).catch((cause: unknown) => {
+      throw new Error(
+        `no response on ${socket}; check the logs with: journalctl -u docker -u natswarm`,
+        { cause },
+      );
+    });
   },
   async confirm(warning) {
     if (isAgreed) return true;
     if (!process.stdin.isTTY) throw new Error(`${warning} To continue anyway, add --yes.`);
     const terminal = createInterface({ input: process.stdin, output: process.stderr });
-    const answer = await terminal.question(`${warning}\nContinue? [y/N] `);
+    const response = await terminal.question(`${warning}\nContinue? [y/N] `);
     terminal.close();
-    return /^y(es)?$/i.test(answer.trim());
+    return /^y(es)?$/i.test(response.trim());
   },
-  say: (line) => {
+  printLine: (line) => {
     process.stdout.write(`${line}\n`);
   },
 });

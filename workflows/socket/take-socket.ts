@@ -23,9 +23,9 @@ export interface ServiceMachine extends ConfigSource {
   /** Sends a GET request to the API on a socket and returns its JSON. Rejects if there is no response within a minute. */
   get(socket: string, path: string): Promise<unknown>;
   /** Reports whether a server responds on the socket. */
-  answers(socket: string): Promise<boolean>;
+  responds(socket: string): Promise<boolean>;
   confirm(warning: string): Promise<boolean>;
-  say(line: string): void;
+  printLine(line: string): void;
 }
 
 const ownUnit = 'natswarm-docker.socket';
@@ -56,8 +56,8 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   requireValidDaemonConfig(machine);
   const isRunning = await runs(machine, 'natswarm.service');
   if (isTaken(machine)) {
-    if (await resume(machine)) return machine.say(`natswarm already serves ${dockerSocket}.`);
-    machine.say('An earlier attempt was interrupted: the engine is moved back first.');
+    if (await resume(machine)) return machine.printLine(`natswarm already serves ${dockerSocket}.`);
+    machine.printLine('An earlier attempt was interrupted: the engine is moved back first.');
     await returnSocket(machine);
   }
   if ((await property(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
@@ -81,16 +81,18 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   try {
     await switchOver(machine, scope);
   } catch (error) {
-    machine.say(`This failed: ${errorText(error)}\nMoving the engine back to ${dockerSocket}.`);
+    machine.printLine(
+      `This failed: ${errorText(error)}\nMoving the engine back to ${dockerSocket}.`,
+    );
     await moveBack(machine, isRunning);
-    sayHolders(machine, holders);
+    warnOfSocketMounts(machine, holders);
     throw new Error(`the engine was moved back to ${dockerSocket}`, { cause: error });
   }
-  machine.say(
+  machine.printLine(
     `natswarm serves ${dockerSocket}: the docker command and containers that mount it see the swarm.\n` +
       `The engine itself is at ${movedSocket}. To undo this: natswarm install --return-socket`,
   );
-  sayHolders(machine, holders);
+  warnOfSocketMounts(machine, holders);
 }
 
 /** Starts a socket unit that was only stopped. Returns false if the move is incomplete. */
@@ -109,23 +111,23 @@ async function resume(machine: ServiceMachine): Promise<boolean> {
  */
 export async function returnSocket(machine: ServiceMachine): Promise<void> {
   if (!isTaken(machine))
-    return machine.say(`The engine already serves ${dockerSocket}; nothing to return.`);
+    return machine.printLine(`The engine already serves ${dockerSocket}; nothing to return.`);
   await requireValidEngineConfig(machine);
   const socket = await engineSocket(machine);
   const holders = socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
   await moveBack(machine, await runs(machine, 'natswarm.service'));
-  machine.say(`The engine is at ${dockerSocket} again.`);
+  machine.printLine(`The engine is at ${dockerSocket} again.`);
   const problem = daemonConfigProblem(machine);
   if (problem !== undefined)
-    machine.say(`Warning: natswarm cannot start until you correct its ${problem}`);
-  sayHolders(machine, holders);
+    machine.printLine(`Warning: natswarm cannot start until you correct its ${problem}`);
+  warnOfSocketMounts(machine, holders);
 }
 
 /** Returns the socket that the engine listens on, or undefined if it is stopped. After an interrupted move, it can be either one. */
 export async function engineSocket(machine: ServiceMachine): Promise<string | undefined> {
   if (!(await runs(machine, 'docker.service'))) return undefined;
   if (!isTaken(machine)) return dockerSocket;
-  return (await runs(machine, ownUnit)) || (await machine.answers(movedSocket))
+  return (await runs(machine, ownUnit)) || (await machine.responds(movedSocket))
     ? movedSocket
     : dockerSocket;
 }
@@ -185,16 +187,16 @@ function restartOf({ Id, Names, Labels = {} }: ApiContainer): string {
     : `docker service update --force ${shellWord(service)}`;
 }
 
-function sayHolders(machine: ServiceMachine, commands: ReadonlySet<string>): void {
+function warnOfSocketMounts(machine: ServiceMachine, commands: ReadonlySet<string>): void {
   if (commands.size === 0) return;
-  machine.say(
+  machine.printLine(
     'Warning: containers that mount the socket cannot use it until they restart. Run these commands, those for services on a manager:',
   );
-  for (const command of commands) machine.say(`  ${command}`);
+  for (const command of commands) machine.printLine(`  ${command}`);
 }
 
 async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
-  machine.say(`Moving the engine to ${movedSocket}.`);
+  machine.printLine(`Moving the engine to ${movedSocket}.`);
   await machine.systemctl('daemon-reload');
   const engine = await engineUnits(machine);
   // natswarm is started first. Otherwise a client could activate it, which would also start the engine.

@@ -1,6 +1,6 @@
 import type { Client } from '../../client/client.ts';
 import { showStatus, showWarning } from '../../client/progress.ts';
-import { type Patience, poll, retry } from '../../client/wait.ts';
+import { type RetryOptions, poll, retry } from '../../client/wait.ts';
 import type { RequestOf, ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { bytes } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/common/errors.ts';
@@ -40,9 +40,9 @@ export const changeVolume = async <Name extends Change>(
 ): Promise<string> => accepted((await client.call(name, request)) as Accepted);
 
 /** Polls `read` until `decide` returns a result. The operation continues without this command, so an outage leaves its result unknown. */
-export function untilResult<T, Result>(
+export function pollUntilResult<T, Result>(
   read: () => Promise<T>,
-  decide: (answer: T) => Result | undefined,
+  decide: (response: T) => Result | undefined,
 ): Promise<Result> {
   const explain = (error: unknown): never => {
     const what = isNotFound(error)
@@ -50,12 +50,12 @@ export function untilResult<T, Result>(
       : 'the result is unknown; see "natswarm volume ls"';
     throw new Error(`${what}: ${errorText(error)}`);
   };
-  const patience: Patience = {
+  const retryOptions: RetryOptions = {
     limitMs: outageMs,
-    mayPass: (error) => !isNotFound(error),
+    isRetryable: (error) => !isNotFound(error),
     onRetry: (error) => showStatus(`waiting: ${errorText(error)}`),
   };
-  return poll(async () => decide(await retry(read, patience).catch(explain)), 200);
+  return poll(async () => decide(await retry(read, retryOptions).catch(explain)), 200);
 }
 
 /** Runs `work`. On Ctrl+C, it prints that the operation continues in the background, and exits. */
@@ -94,7 +94,7 @@ export function followTransfer(
     return undefined;
   };
   return interruptible('transfer', name, () =>
-    untilResult(() => client.call('volume.get', { id: name }), decide),
+    pollUntilResult(() => client.call('volume.get', { id: name }), decide),
   );
 }
 

@@ -39,12 +39,12 @@ export async function untilRejoined(
   services: readonly string[],
 ): Promise<void> {
   let last = '';
-  const look = async (): Promise<true | undefined> => {
+  const checkMembers = async (): Promise<true | undefined> => {
     last = await awaitedMembers(client.call, services);
     if (last !== '') showStatus(`${volume.ID}: waiting for ${last}`);
     return last === '' || undefined;
   };
-  await waitFor('its members', look, rejoinLimitS).catch((error: unknown) => {
+  await waitFor('its members', checkMembers, rejoinLimitS).catch((error: unknown) => {
     throw error instanceof WaitTimeout
       ? new Error(`volume ${volume.ID} was moved, but then waited ${rejoinLimitS} s for ${last}`)
       : error;

@@ -38,7 +38,7 @@ export async function moveVolumes(
     const volume = await client.call('volume.get', { id: one });
     // it may have moved together with an earlier one
     if (name === '' && !isThere(volume)) continue;
-    const targets = to === undefined ? await targetsBeside(client, nodeId, [volume]) : [to];
+    const targets = to === undefined ? await rankTargetNodes(client, nodeId, [volume]) : [to];
     await moveTo(client, volume, targets, options).catch((error: unknown) =>
       failures.push(errorText(error)),
     );
@@ -48,7 +48,7 @@ export async function moveVolumes(
 }
 
 /** Returns the other active nodes, best first: the fewest members of the databases that use `volumes`, and then the least data. */
-export async function targetsBeside(
+export async function rankTargetNodes(
   client: Client,
   nodeId: string | undefined,
   volumes: readonly LocalVolume[] = [],

@@ -118,8 +118,8 @@ export class CredentialsHook implements TaskHook {
   async #issue(id: string, scope: AbortSignal, onWait: (reason: string) => void): Promise<Issued> {
     const { random, wallNow } = this.#ports;
     const membership = this.#membership;
-    const ask = { taskId: id, kind: 'client', id, request: this.#store.request(id) } as const;
-    const { data } = await fetchDependency(this.#ports, ask, `of task ${id}`, scope, onWait);
+    const request = { taskId: id, kind: 'client', id, request: this.#store.request(id) } as const;
+    const { data } = await fetchDependency(this.#ports, request, `of task ${id}`, scope, onWait);
     if (scope.aborted) throw abortedError();
     const validity = this.#store.write(id, JSON.parse(data) as TaskGrant);
     return { membership, renewAt: Math.max(renewAt(validity, random()), wallNow() + checkMs) };

@@ -1,4 +1,4 @@
-import type { DependencyAnswer } from '../../../domain/orchestration/sessions/dependency.ts';
+import type { DependencyResponse } from '../../../domain/orchestration/sessions/dependency.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
@@ -10,7 +10,7 @@ import { EngineError } from '../ports/executor.ts';
 import type { FileStore, TaskHook } from '../ports/hooks.ts';
 import { fetchDependency, type RequestPorts } from '../uplink.ts';
 
-type Answers = ReadonlyMap<string, DependencyAnswer>;
+type Responses = ReadonlyMap<string, DependencyResponse>;
 
 /** Puts secrets and configs into containers. They are requested for each task, and kept in memory until its container is removed. */
 export const filesHook = (
@@ -20,24 +20,24 @@ export const filesHook = (
   /** Fetches the task's secrets and configs, and returns them as files and environment variables. Waits until there is a leader. */
   async prepare(task, host, scope) {
     const references = referencesOf(task.spec.ContainerSpec);
-    const answers: Answers = new Map(
+    const responses: Responses = new Map(
       await Promise.all(
         references.map(async (reference) => {
           const { kind, id, name } = reference;
-          const ask = { taskId: task.id, kind, id };
-          return [keyOf(reference), await fetchDependency(ports, ask, name, scope)] as const;
+          const request = { taskId: task.id, kind, id };
+          return [keyOf(reference), await fetchDependency(ports, request, name, scope)] as const;
         }),
       ),
     );
     const env = Array.from(
       envSecretsOf(task.spec.ContainerSpec, task.serviceLabels),
       ([name, secret]) =>
-        `${name}=${variableFrom(secret.name, bytesOf(task, secret, answers, host.node))}`,
+        `${name}=${variableFrom(secret.name, bytesOf(task, secret, responses, host.node))}`,
     );
     const files = references.map(async (reference, i) => {
       // one secret may be two files with different owners
       const name = `${keyOf(reference)}-${i}`;
-      const data = bytesOf(task, reference, answers, host.node);
+      const data = bytesOf(task, reference, responses, host.node);
       const target = reference.file as FileTarget;
       const source = await store.write(task.id, name, data, target, host.root);
       return { source, target: pathOf(reference) };
@@ -48,10 +48,15 @@ export const filesHook = (
 });
 
 /** Returns the content of a secret or config, expanded if it is a template. */
-function bytesOf(task: Task, reference: Reference, answers: Answers, node: TemplateNode): Buffer {
-  const rawOf = (one: Reference) => Buffer.from(answers.get(keyOf(one))?.data ?? '', 'base64');
+function bytesOf(
+  task: Task,
+  reference: Reference,
+  responses: Responses,
+  node: TemplateNode,
+): Buffer {
+  const rawOf = (one: Reference) => Buffer.from(responses.get(keyOf(one))?.data ?? '', 'base64');
   const raw = rawOf(reference);
-  if (answers.get(keyOf(reference))?.isTemplate !== true) return raw;
+  if (responses.get(keyOf(reference))?.isTemplate !== true) return raw;
   const textOf = (one: Reference): string => rawOf(one).toString();
   try {
     const { ContainerSpec } = task.spec;

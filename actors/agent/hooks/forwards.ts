@@ -27,7 +27,7 @@ const pausePerTaskMs = 50;
 
 interface Watch {
   readonly end: AbortController;
-  readonly poked: ChangeSignal;
+  readonly wakeUp: ChangeSignal;
   /** When the task or its latest sidecar started. Undefined until then. */
   startedAt?: number;
 }
@@ -58,7 +58,7 @@ export class ForwardsHook implements TaskHook {
     const watch = this.#watches.get(task.owner?.id ?? task.id);
     if (watch === undefined) return;
     watch.startedAt = this.#ports.clock.now();
-    watch.poked.notify();
+    watch.wakeUp.notify();
   }
 
   stopping({ id }: Task): Promise<void> {
@@ -76,15 +76,15 @@ export class ForwardsHook implements TaskHook {
 
   #watch(task: Task): void {
     if (this.#watches.has(task.id) || !mayNeedForwards(task)) return;
-    const watch = { end: new AbortController(), poked: new ChangeSignal() };
+    const watch = { end: new AbortController(), wakeUp: new ChangeSignal() };
     this.#watches.set(task.id, watch);
     background(this.#run(task, watch), this.#ports.log, 'task_hook_failed');
   }
 
-  async #pause({ end, poked }: Watch, leastMs: number): Promise<void> {
+  async #pause({ end, wakeUp }: Watch, leastMs: number): Promise<void> {
     const ms = Math.max(leastMs, this.#watches.size * pausePerTaskMs);
     await untilDone(end.signal, (own) =>
-      Promise.race([poked.next(own), pause(this.#ports.clock, ms, own)]),
+      Promise.race([wakeUp.next(own), pause(this.#ports.clock, ms, own)]),
     );
   }
 

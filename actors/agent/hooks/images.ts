@@ -17,7 +17,7 @@ import type { ImageExchange, ImageProgress, LocatedImage } from '../ports/images
 import type { WaitingPorts } from '../uplink.ts';
 
 /** Timeout of a request to the leader, which queries all nodes, ms. */
-const answerMs = 10_000;
+const requestTimeoutMs = 10_000;
 /** Minimum interval between progress reports, ms. Each one becomes a record in the state log. */
 const noteEveryMs = 2_000;
 const retry = { firstMs: 500, maxMs: 5_000 } as const;
@@ -60,17 +60,18 @@ export class ImagesHook implements TaskHook {
       task.serviceLabels[dispatchLabels.template] === undefined
         ? '"docker service update --force" pins the newest'
         : 'see "natswarm doctor"';
-    const gone = `no node has the pinned build ${pins[0].id.slice(7, 19)} (${remedy})`;
+    const buildMissingMessage = `no node has the pinned build ${pins[0].id.slice(7, 19)} (${remedy})`;
     const wait = this.#waiter(task, scope);
     for (;;) {
-      const here = await this.#images.locate(image, pins);
-      if (here !== undefined) return here;
+      const located = await this.#images.locate(image, pins);
+      if (located !== undefined) return located;
       const { sources, error } = await this.#search(task, pins);
       if (error !== undefined) {
         await wait(error);
         continue;
       }
-      const failure = sources.length === 0 ? gone : await this.#fetch(task, sources, scope);
+      const failure =
+        sources.length === 0 ? buildMissingMessage : await this.#fetch(task, sources, scope);
       const fetched = failure === undefined ? await this.#images.locate(image, pins) : undefined;
       if (fetched !== undefined) return fetched;
       // Nodes do not serve images that came from a registry, so the registry may still have this one.
@@ -78,7 +79,8 @@ export class ImagesHook implements TaskHook {
       if (refusal === undefined) return undefined;
       const reason = `${failure ?? 'a node sent another image'}; the registry: ${refusal}`;
       // after a failed transfer the task may do better on another node
-      if (failure !== gone) throw new EngineError(`cannot get ${image}: ${reason}`, false);
+      if (failure !== buildMissingMessage)
+        throw new EngineError(`cannot get ${image}: ${reason}`, false);
       await wait(reason, 'build-missing');
     }
   }
@@ -139,7 +141,7 @@ export class ImagesHook implements TaskHook {
   ): Promise<{ readonly sources: readonly ImageSource[]; readonly error?: string }> {
     const { bus, nodeId } = this.#ports;
     const reply = await bus
-      .request(subjects.agent(nodeId, 'image'), { taskId: task.id }, answerMs)
+      .request(subjects.agent(nodeId, 'image'), { taskId: task.id }, requestTimeoutMs)
       .then(sourcesReplyFrom, () => undefined);
     if (reply?.ok !== true)
       return { sources: [], error: reply?.error.message ?? 'no manager responded' };

@@ -12,7 +12,7 @@ export class LocalNetworksHook implements TaskHook {
   /** Network IDs by task ID. The engine itself knows only the networks of running containers. */
   readonly #used = new Map<string, readonly string[]>();
   /** Whether the engine may have networks of an earlier agent's tasks. */
-  #mayHaveOthers = true;
+  #mayHaveLeftovers = true;
 
   constructor(ports: RequestPorts, engine: LocalNetworks) {
     this.#ports = ports;
@@ -42,8 +42,8 @@ export class LocalNetworksHook implements TaskHook {
     this.#used.set(task.id, ids);
     const networks = await Promise.all(
       ids.map(async (id) => {
-        const ask = { taskId: task.id, kind: 'network', id } as const;
-        const { data } = await fetchDependency(this.#ports, ask, id, scope);
+        const request = { taskId: task.id, kind: 'network', id } as const;
+        const { data } = await fetchDependency(this.#ports, request, id, scope);
         return { id, spec: JSON.parse(data) as NetworkSpec };
       }),
     );
@@ -52,9 +52,9 @@ export class LocalNetworksHook implements TaskHook {
 
   async removed(taskId: string): Promise<void> {
     const isUser = this.#used.delete(taskId);
-    if (!isUser && !this.#mayHaveOthers) return;
-    this.#mayHaveOthers = true; // until the engine has removed them
-    this.#mayHaveOthers = !(await this.#engine.removeUnused((id) =>
+    if (!isUser && !this.#mayHaveLeftovers) return;
+    this.#mayHaveLeftovers = true; // until the engine has removed them
+    this.#mayHaveLeftovers = !(await this.#engine.removeUnused((id) =>
       [...this.#used.values()].some((ids) => ids.includes(id)),
     ));
   }

@@ -1,4 +1,4 @@
-import type { ServeAsk } from '../../../bus/network-bodies.ts';
+import type { ServeRequest } from '../../../bus/network-bodies.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { localNetworks } from '../../../domain/spec/networks.ts';
@@ -9,7 +9,7 @@ import { abortedError } from '../ports/executor.ts';
 import type { ContainerHost, ContainerParts, TaskHook } from '../ports/hooks.ts';
 import type { Netplane } from '../ports/networks.ts';
 import { failureText, isRetryable } from '../task-status.ts';
-import { refusalOf, type WaitingPorts } from '../uplink.ts';
+import { sendToLeader, type WaitingPorts } from '../uplink.ts';
 
 type NetworksHookPorts = Omit<WaitingPorts, 'note'> & Partial<WaitingPorts>;
 
@@ -114,8 +114,8 @@ export class NetworksHook implements TaskHook {
    * the leader then has nothing to do for the task. Never rejects.
    */
   async #request(taskId: string, serving: boolean, limitMs: number): Promise<boolean> {
-    const body: ServeAsk = { taskId, serving };
-    const error = await refusalOf(this.#ports, 'serve', body, limitMs);
+    const body: ServeRequest = { taskId, serving };
+    const error = await sendToLeader(this.#ports, 'serve', body, limitMs);
     return error === undefined || (error instanceof Fault && error.code === 'NotFound');
   }
 }

@@ -1,4 +1,4 @@
-import { type SitesAsk, sitesReplyFrom } from '../../../bus/proxy-bodies.ts';
+import { type SitesRequest, sitesReplyFrom } from '../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { proxyFiles, type Site } from '../../../domain/model/proxy.ts';
@@ -17,7 +17,7 @@ import { shortErrorText } from '../task-status.ts';
 
 /** How long a request waits for a change, and the pauses before the next one, ms. Traefik parses all sites after each write. */
 const pollMs = { wait: 2_000, pause: 100, pausePerSite: 0.5 } as const;
-const nothing: SitesAsk = { feed: '', version: 0 };
+const initialPosition: SitesRequest = { feed: '', version: 0 };
 
 /** Keeps the configuration of this node's proxy up to date, and checks it. Without a leader, the proxy keeps the last one. */
 export class ProxyHook implements TaskHook {
@@ -35,7 +35,7 @@ export class ProxyHook implements TaskHook {
     this.#written = config.sites;
     this.#changes.notify();
   });
-  #position = nothing;
+  #position = initialPosition;
   #sites = new Map<string, Site>();
   #removed = new RemovedSites();
   #config: ProxyConfig | undefined;
@@ -105,10 +105,10 @@ export class ProxyHook implements TaskHook {
       while (this.#tasks.size > 0 && !scope.aborted)
         await this.#poll(scope).catch(async (error: unknown) => {
           log('proxy_not_configured', { error: shortErrorText(error) }, 'warn');
-          this.#position = nothing;
+          this.#position = initialPosition;
           await pause(clock, pollMs.wait, scope);
         });
-      [this.#position, this.#sites, this.#config] = [nothing, new Map(), undefined];
+      [this.#position, this.#sites, this.#config] = [initialPosition, new Map(), undefined];
       [this.#written, this.#removed] = [[], new RemovedSites()];
       await this.#host?.then(
         (host) => host.close(),

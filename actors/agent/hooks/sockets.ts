@@ -42,8 +42,8 @@ export class SocketsHook implements TaskHook {
     // A task of which nothing is known must not replace one that works. But on a node that has never been able to list sockets,
     // updates continue without that check.
     const isGuarded = task.byUpdate === true && this.#hasListed;
-    const patienceMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
-    const outcome = await this.#watchOf(task).passed(patienceMs, scope);
+    const timeoutMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
+    const outcome = await this.#watchOf(task).waitUntilPassed(timeoutMs, scope);
     if (outcome === 'exited' && task.byUpdate)
       throw new EngineError('the container exited before it listened on its route’s port', false);
     if (typeof outcome === 'object' && isGuarded)
@@ -56,21 +56,21 @@ export class SocketsHook implements TaskHook {
   /** Stops watching the task. For a sidecar, it also takes the owner out of the proxies, because the listeners may be the sidecar's. */
   async stopping({ id, owner }: Task, scope: AbortSignal): Promise<void> {
     this.#watches.get(id)?.stop();
-    const ofOwner = this.#watches.get(owner?.id ?? '');
-    const wasOpen = ofOwner?.isClosed === false;
-    ofOwner?.closeFor(sidecarStopMs);
+    const ownerWatch = this.#watches.get(owner?.id ?? '');
+    const wasOpen = ownerWatch?.isClosed === false;
+    ownerWatch?.closeFor(sidecarStopMs);
     if (wasOpen) await pause(this.#ports.clock, dropMs, scope);
   }
 
   async draining(task: Task, scope: AbortSignal): Promise<void> {
-    const ofOwner = this.#watches.get(task.owner?.id ?? '');
-    const routed = ofOwner?.task ?? task;
+    const ownerWatch = this.#watches.get(task.owner?.id ?? '');
+    const routed = ownerWatch?.task ?? task;
     if (routed.proxyRole !== 'backend') return;
-    ofOwner?.closeFor(Infinity);
+    ownerWatch?.closeFor(Infinity);
     try {
-      await drain(this.#ports, routed, (await this.#host()).routed(routed), !ofOwner, scope);
+      await drain(this.#ports, routed, (await this.#host()).routed(routed), !ownerWatch, scope);
     } finally {
-      ofOwner?.closeFor(sidecarStopMs);
+      ownerWatch?.closeFor(sidecarStopMs);
     }
   }
 

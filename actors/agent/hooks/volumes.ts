@@ -17,18 +17,18 @@ export function volumesHook(
   volumes: NodeVolumes,
 ): Required<Pick<TaskHook, 'prepare' | 'starting'>> {
   /** Waits until the leader has attached the volume to this node. */
-  const attached = async (
+  const waitForAttachment = async (
     { id: taskId }: Task,
     { id, source }: VolumeAttachment,
     scope: AbortSignal,
     onWait?: (reason: string) => void,
   ): Promise<NodeVolume> => {
-    const ask = { taskId, kind: 'volume', id } as const;
-    const { data } = await fetchDependency(ports, ask, source, scope, onWait);
+    const request = { taskId, kind: 'volume', id } as const;
+    const { data } = await fetchDependency(ports, request, source, scope, onWait);
     return JSON.parse(data) as NodeVolume;
   };
   /** Mounts a volume and resolves with its host path. An unavailable or failing plugin only delays the task, as in Swarm. */
-  const insist = async (
+  const mountWithRetry = async (
     task: Task,
     attachment: VolumeAttachment,
     scope: AbortSignal,
@@ -40,7 +40,7 @@ export function volumesHook(
     };
     for (let failures = 1; ; failures++) {
       // it may have been detached since the last attempt
-      const volume = await attached(task, attachment, scope, onWait);
+      const volume = await waitForAttachment(task, attachment, scope, onWait);
       try {
         return await volumes.mount(volume, scope);
       } catch (error) {
@@ -53,7 +53,7 @@ export function volumesHook(
   return {
     async prepare(task, _host, scope) {
       const mounted = (task.volumes ?? []).map(async (attachment) => {
-        const source = await insist(task, attachment, scope);
+        const source = await mountWithRetry(task, attachment, scope);
         const { target } = attachment;
         const mount = task.spec.ContainerSpec.Mounts?.find(({ Target }) => Target === target);
         return { source, target, ...(mount?.ReadOnly !== true && { isWritable: true }) };
@@ -63,7 +63,7 @@ export function volumesHook(
     /** Mounts the volumes again. After a restart of the plugin or the machine, the container would otherwise write to an empty folder. */
     async starting(task, scope) {
       const mounted = (task.volumes ?? []).map(async (attachment) =>
-        volumes.mount(await attached(task, attachment, scope), scope),
+        volumes.mount(await waitForAttachment(task, attachment, scope), scope),
       );
       await Promise.all(mounted);
     },

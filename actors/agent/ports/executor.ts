@@ -99,7 +99,7 @@ export interface ContainerUsage {
 export interface ImagePull {
   /** Pulls a tag's newest image, unless the registry is known to be unresponsive. Resolves with whether it did. */
   refresh(scope: AbortSignal): Promise<boolean>;
-  isHere(scope: AbortSignal): Promise<boolean>;
+  isPresent(scope: AbortSignal): Promise<boolean>;
   /** Pulls the image. Resolves with undefined on success, otherwise with the reason. Rejects if the engine is unavailable. */
   fetch(scope: AbortSignal): Promise<string | undefined>;
   /** Returns how many bytes the running pull has downloaded. */

@@ -1,4 +1,4 @@
-import type { CleanupAsk, ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
+import type { CleanupRequest, ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
 import type {
   ImageOffer,
   ImageSource,
@@ -23,11 +23,11 @@ export interface ImageExchange {
   /** Lists the names and IDs of the images that other nodes can fetch from this one. */
   names(): Promise<ImageNamesReply['names']>;
   /** Lists the unused images that natswarm has pulled or fetched, each with the disk space that only it takes. */
-  fetched(keep: CleanupAsk['keep']): Promise<ImageList['images']>;
+  fetched(keep: CleanupRequest['keep']): Promise<ImageList['images']>;
   /** Untags an image that natswarm has pulled or fetched, and removes it if it has no other name. Rejects if a container uses it. */
-  remove(image: string, keep: CleanupAsk['keep']): Promise<void>;
+  remove(image: string, keep: CleanupRequest['keep']): Promise<void>;
   /** Runs the image cleanup that the leader requests, and resolves with the IDs of the removed images. */
-  cleanUp?(ask: CleanupAsk): Promise<readonly string[]>;
+  cleanUp?(request: CleanupRequest): Promise<readonly string[]>;
   /** Reports whether the name `image` refers to exactly the image `key` in the engine. */
   has(image: string, key: string): Promise<boolean>;
   /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */

@@ -3,7 +3,7 @@ import { withResults } from '../../../domain/monitoring/alerts/delivery.ts';
 import { AlertTracker } from '../../../domain/monitoring/alerts/tracker.ts';
 import { errorText } from '../../../domain/common/errors.ts';
 import { type Alerting, alertingOf, type AlertState } from '../../../domain/model/alerting.ts';
-import { completed } from '../../../domain/monitoring/problems/problems.ts';
+import { withDefaults } from '../../../domain/monitoring/problems/problems.ts';
 import { compact } from '../../../domain/common/compact.ts';
 import { hostOfNode } from '../../../domain/store/lookups.ts';
 import type { View } from '../../../domain/store/view.ts';
@@ -12,18 +12,18 @@ import type { Found, Problem } from '../../../domain/monitoring/problems/problem
 import { tick } from '../../../lib/clock.ts';
 import { managersOf } from '../leadership/quorum.ts';
 import type { ManagerOptions } from '../ports.ts';
-import { isAlerting, lookEveryMs, sendDue } from './send.ts';
+import { isAlerting, checkEveryMs, sendDue } from './send.ts';
 
 interface OwnAlertsPorts
   extends Pick<
     ManagerOptions,
-    'nodeId' | 'bus' | 'clock' | 'wallNow' | 'report' | 'sendAlert' | 'ownFigures' | 'writeError'
+    'nodeId' | 'bus' | 'clock' | 'wallNow' | 'report' | 'sendAlert' | 'ownMetrics' | 'writeError'
   > {
   readonly view: View;
   readonly hasLeader: () => boolean;
 }
 
-const answerMs = 2_000;
+const requestTimeoutMs = 2_000;
 
 /** Sends alerts that the leader cannot: for its absence, and for this manager's disk and certificate. They are kept in memory only. */
 export class OwnAlerts {
@@ -43,9 +43,9 @@ export class OwnAlerts {
       reply?.(compact({ writeError: writeError?.()?.error })),
     );
     try {
-      for (; !scope.aborted; await tick(clock, lookEveryMs(view), scope))
+      for (; !scope.aborted; await tick(clock, checkEveryMs(view), scope))
         // Nothing else would report a lost quorum, so the loop continues after a failed check.
-        await this.#look().catch((error: unknown) =>
+        await this.#check().catch((error: unknown) =>
           report('alerts_not_watched', { error: errorText(error) }, 'warn'),
         );
     } finally {
@@ -53,7 +53,7 @@ export class OwnAlerts {
     }
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { view, wallNow } = this.#ports;
     if (!isAlerting(view)) return;
     const { targets: stored, silencedUntil = 0 } = alertingOf(view) as Alerting;
@@ -72,35 +72,35 @@ export class OwnAlerts {
   }
 
   async #problems(): Promise<readonly Problem[]> {
-    const { view, nodeId, wallNow, hasLeader, ownFigures, report } = this.#ports;
+    const { view, nodeId, wallNow, hasLeader, ownMetrics, report } = this.#ports;
     this.#leaderLostAt = hasLeader() ? undefined : (this.#leaderLostAt ?? wallNow());
     // a lost quorum is reported even if the disk cannot be read
-    const figures = await ownFigures?.().catch((error: unknown) =>
+    const metrics = await ownMetrics?.().catch((error: unknown) =>
       report('alerts_not_watched', { error: errorText(error) }, 'warn'),
     );
-    const known = compact({ ...figures, view, leaderLostAt: this.#leaderLostAt });
+    const known = compact({ ...metrics, view, leaderLostAt: this.#leaderLostAt });
     // the leader reports a disk that the engine shares
     const found = clusterProblems(known, wallNow()).filter(
       ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
     );
     const isSent = ({ kind }: Found): boolean =>
       this.#state.open.some((alert) => alert.kind === kind);
-    const isFirst = found.some(isOfSwarm) && (await this.#isFirst());
+    const isFirst = found.some(isOfSwarm) && (await this.#hasLowestReachableId());
     const host = hostOfNode(view, nodeId);
     return found
       .flatMap((one) => {
         if (!isOfSwarm(one)) return { ...one, name: `Manager ${host}` };
         return isFirst || isSent(one) ? { ...one, why: `${one.why} Reported by ${host}.` } : [];
       })
-      .map((one) => completed(view, one));
+      .map((one) => withDefaults(view, one));
   }
 
   /** Reports whether no manager with a lower ID is reachable. Among connected managers, only that one sends swarm-wide alerts. */
-  async #isFirst(): Promise<boolean> {
+  async #hasLowestReachableId(): Promise<boolean> {
     const { view, bus, nodeId } = this.#ports;
-    const asked = managersOf(view)
+    const requests = managersOf(view)
       .filter((id) => id < nodeId)
-      .map((id) => bus.request(subjects.manager(id, 'present'), {}, answerMs));
-    return (await Promise.allSettled(asked)).every(({ status }) => status === 'rejected');
+      .map((id) => bus.request(subjects.manager(id, 'present'), {}, requestTimeoutMs));
+    return (await Promise.allSettled(requests)).every(({ status }) => status === 'rejected');
   }
 }

@@ -17,7 +17,7 @@ import type { View } from '../../../domain/store/view.ts';
 import type { ManagerOptions } from '../ports.ts';
 
 /** Returns the interval between checks for problems, ms. It grows with the swarm, because each check visits all tasks. */
-export const lookEveryMs = (view: View): number => Math.max(5_000, view.count('task'));
+export const checkEveryMs = (view: View): number => Math.max(5_000, view.count('task'));
 
 /** Reports whether alerts should be sent: a target is configured, and the swarm is neither a recovery drill nor being restored. */
 export const isAlerting = (view: View): boolean =>

@@ -11,7 +11,7 @@ import {
 import { commands } from '../../../domain/interface/commands/mod.ts';
 import { decideOnce } from '../../../domain/interface/commands/once.ts';
 import type { SentLoad } from '../../../domain/interface/commands/service.ts';
-import { refusedFor } from '../../../domain/common/disk-room.ts';
+import { diskFullFault } from '../../../domain/common/disk-space.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import type { Lease } from '../../../domain/store/kinds/lease.ts';
 import { limits } from '../../../domain/common/limits.ts';
@@ -33,7 +33,7 @@ import type { CaReconciler } from './reconcile/ca.ts';
 import { sha256 } from './sha256.ts';
 
 export interface LeaderCommandsPorts
-  extends Pick<TermPorts, 'bus' | 'room' | 'random' | 'report'>,
+  extends Pick<TermPorts, 'bus' | 'diskSpace' | 'random' | 'report'>,
     Omit<PortCheckPorts, 'bus'> {
   readonly committer: Pick<Committer, 'propose' | 'now' | 'isCertain'>;
   /** Runs a command as soon as this manager may serve the cluster's requests. Rejects with a Fault. */
@@ -72,14 +72,14 @@ export class LeaderCommands {
     const command = commands[name];
     if (command === undefined)
       throw new Fault('Unimplemented', `unknown command ${name.slice(0, 100)}`);
-    const { committer, report, newJoinToken, newUnlockKey, random, room } = this.#ports;
-    const refused = refusedFor(name, room());
+    const { committer, report, newJoinToken, newUnlockKey, random, diskSpace } = this.#ports;
+    const refused = diskFullFault(name, diskSpace());
     if (refused !== undefined) throw refused;
     const renewed = name === 'lease.hold' ? this.#renew(body) : undefined;
     if (renewed !== undefined) return renewed;
     const sender = senderIn(body);
-    const given = { newJoinToken, newUnlockKey, random, nextRun, sha256, sender: sender?.by };
-    const context = { ...given, now: committer.now(), newId: () => '' };
+    const helpers = { newJoinToken, newUnlockKey, random, nextRun, sha256, sender: sender?.by };
+    const context = { ...helpers, now: committer.now(), newId: () => '' };
     const ca = caCommands.has(name)
       ? await this.#ports.ca?.inquire(command, body, context)
       : undefined;
@@ -87,8 +87,8 @@ export class LeaderCommands {
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
     const cause = sender && { command: name, ...sender };
     const decide: DecideCommand = (view, ctx) =>
-      decideOnce(command, view, { ...ctx, ...given, ...(ca && { ca }), networkPlugin }, body);
-    const done = await tracer.run(name, originIn(body), {}, (traceparent) =>
+      decideOnce(command, view, { ...ctx, ...helpers, ...(ca && { ca }), networkPlugin }, body);
+    const done = await tracer.run(name, traceparentIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent, canWait: name === 'consumer.ack' }),
     );
     if (name === 'service.load') this.#ports.autoscaler.takeLoad(done.result as SentLoad);
@@ -145,8 +145,8 @@ export class LeaderCommands {
   #onMessage({ subject, body, reply }: BusMessage): void {
     if (reply === undefined) return;
     const { command, report } = this.#ports;
-    const answered = respond(reply, () => command(subjects.commandName(subject), body));
-    background(answered, report, 'command_not_answered');
+    const responded = respond(reply, () => command(subjects.commandName(subject), body));
+    background(responded, report, 'command_not_answered');
   }
 }
 
@@ -160,7 +160,7 @@ function senderIn(body: unknown): Pick<Cause, 'by' | 'via'> | undefined {
 }
 
 /** Returns the `traceparent` of the span that a command comes from. */
-function originIn(body: unknown): string | undefined {
+function traceparentIn(body: unknown): string | undefined {
   const origin = (body as { readonly traceparent?: unknown } | undefined)?.traceparent;
   return typeof origin === 'string' ? origin : undefined;
 }

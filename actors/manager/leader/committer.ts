@@ -22,7 +22,7 @@ import { tracer } from '../../../lib/tracer.ts';
 import { lostLeadership, noLeader, tooLarge } from '../faults.ts';
 import type { Replica } from '../replica/replica.ts';
 import { logClock } from './log-clock.ts';
-import { fitted, type Origin, type Proposal } from './proposal.ts';
+import { fitIntoRecord, type Origin, type Proposal } from './proposal.ts';
 
 /** Decides on the newest state. Runs again when its first result could not be written. */
 export type Decide<T> = (view: View, ctx: Context) => Proposal<T>;
@@ -40,7 +40,7 @@ export interface CommitterPorts extends Pick<Runtime, 'clock' | 'wallNow' | 'new
   /** Reports whether no other manager can have written, so that the local state is the newest. Otherwise only a record can prove that. */
   readonly isNewest: () => boolean;
   /** Returns how long a record may be in flight before this leader steps down, ms. */
-  readonly patienceMs: () => number;
+  readonly commitTimeoutMs: () => number;
   /** Called when this leader is deposed: the log has another writer's record in place of its own, or accepts none. */
   readonly onDeposed: () => void;
   /** Called when an invariant was violated while a record was built or applied. The committer has then stopped. */
@@ -57,14 +57,14 @@ interface Waiting {
 }
 
 /** `lost`: certainly not in the log. `unknown`: not seen in the log, but it may still arrive. */
-type Fate = 'written' | 'lost' | 'unknown';
-type Answer =
+type WriteResult = 'written' | 'lost' | 'unknown';
+type ProposalResponse =
   | { readonly waiting: Waiting; readonly result: unknown }
   | { readonly waiting: Waiting; readonly error: unknown };
 
 /** The content of one record, and the results to return to the callers when it is in the log. */
 interface Decided {
-  readonly answers: Answer[];
+  readonly responses: ProposalResponse[];
   readonly changes: Change[];
   /** Each of the changes, encoded. */
   readonly packed: Uint8Array[];
@@ -73,12 +73,12 @@ interface Decided {
 }
 
 /** Proposals older than this are refused with the no-leader text when the log does not take records, ms. */
-const queuePatienceMs = 5_000;
+const queueTimeoutMs = 5_000;
 /** How long after the last regular record a `canWait` proposal waits to share the next one, ms. */
-const ridingMs = 50;
+const piggybackWaitMs = 50;
 const retry = { firstMs: 20, maxMs: 250 } as const;
 /** How long a deposed leader tries to learn the outcome of its last record, and waits for its replica to apply it, ms. */
-const aftermathMs = 5_000;
+const outcomeSearchMs = 5_000;
 
 /** Writes the leader's decisions to the state log by group commit: proposals that arrive while a record is in flight form the next one. */
 export class Committer {
@@ -87,7 +87,7 @@ export class Committer {
   readonly now: () => number;
   #queue: Waiting[] = [];
   /** Proposals with `canWait` that wait to share a record with other proposals. */
-  readonly #riders: Waiting[] = [];
+  readonly #piggybacking: Waiting[] = [];
   #busyUntil = 0;
   /** The committed state plus the decisions of the record being written. */
   #draft: Store;
@@ -101,7 +101,7 @@ export class Committer {
   #isFinishing = false;
   #stopped: Fault | undefined;
   /** Until when a deposed leader searches the log for its record in flight. It does not write the record again. */
-  #lookUntil = Number.NEGATIVE_INFINITY;
+  #searchUntil = Number.NEGATIVE_INFINITY;
 
   constructor(ports: CommitterPorts) {
     this.#ports = ports;
@@ -136,19 +136,19 @@ export class Committer {
   propose<T>(decide: Decide<T>, origin: Origin = {}, always = false): Promise<Committed<T>> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     if (this.#isFinishing) return Promise.reject(noLeader());
-    if (this.#queue.length + this.#riders.length >= limits.commandsQueuedMax)
+    if (this.#queue.length + this.#piggybacking.length >= limits.commandsQueuedMax)
       return Promise.reject(
         new Fault('ResourceExhausted', `${limits.commandsQueuedMax} commands are waiting already`),
       );
     return new Promise<Committed<T>>((resolve, reject) => {
       const { clock } = this.#ports;
-      const deadline = clock.now() + queuePatienceMs;
+      const deadline = clock.now() + queueTimeoutMs;
       const waiting = { decide, always, resolve, reject, deadline, origin } as Waiting;
       const waitMs = origin.canWait ? this.#busyUntil - clock.now() : 0;
       if (waitMs <= 0) return this.#enqueue([waiting]);
-      if (this.#riders.push(waiting) === 1)
+      if (this.#piggybacking.push(waiting) === 1)
         clock.setTimeout(
-          () => this.#riders[0] === waiting && this.#enqueue(this.#riders.splice(0)),
+          () => this.#piggybacking[0] === waiting && this.#enqueue(this.#piggybacking.splice(0)),
           waitMs,
         );
     });
@@ -168,14 +168,14 @@ export class Committer {
 
   /** Refuses all proposals and applies no more records; the next catch-up brings those in the log. */
   stop(): void {
-    this.#lookUntil = Number.NEGATIVE_INFINITY;
+    this.#searchUntil = Number.NEGATIVE_INFINITY;
     this.#refuseAll();
   }
 
   /** Stops accepting proposals. Unlike with `stop`, those in the record in flight still get their outcome, if it can be found. */
   retire(): void {
     if (this.#stopped !== undefined) return;
-    this.#lookUntil = this.#ports.clock.now() + aftermathMs;
+    this.#searchUntil = this.#ports.clock.now() + outcomeSearchMs;
     this.#refuseAll();
   }
 
@@ -185,7 +185,7 @@ export class Committer {
   }
 
   #refuseWaiting(fault: Fault): void {
-    for (const waiting of [...this.#queue.splice(0), ...this.#riders.splice(0)])
+    for (const waiting of [...this.#queue.splice(0), ...this.#piggybacking.splice(0)])
       waiting.reject(fault);
   }
 
@@ -215,17 +215,17 @@ export class Committer {
       await this.#commit(index, at, decided);
     } catch (error) {
       // A record in the log and in the store is committed, whatever fails afterwards. Otherwise the outcome is unknown.
-      if (replica.store.index === index) this.#answer(decided.answers, index);
-      else for (const { waiting } of decided.answers) waiting.reject(lostLeadership());
+      if (replica.store.index === index) this.#settle(decided.responses, index);
+      else for (const { waiting } of decided.responses) waiting.reject(lostLeadership());
       throw error;
     }
   }
 
   async #commit(index: number, at: number, decided: Decided): Promise<void> {
     const { replica } = this.#ports;
-    const { answers, changes, packed, causes, traces } = decided;
-    const idle = changes.length === 0 && !answers.some((a) => a.waiting.always);
-    if (idle && this.#ports.isNewest()) return this.#answer(answers, replica.store.index);
+    const { responses, changes, packed, causes, traces } = decided;
+    const idle = changes.length === 0 && !responses.some((a) => a.waiting.always);
+    if (idle && this.#ports.isNewest()) return this.#settle(responses, replica.store.index);
     const entry: LogEntry = {
       generation: this.#ports.generation,
       epoch: this.#epoch,
@@ -234,34 +234,39 @@ export class Committer {
       at,
       prev: replica.hash,
       changes,
-      ...doneIn(answers),
+      ...doneIn(responses),
       ...(causes.length > 0 && { causes }),
       ...(traces.length > 0 && { traces }),
     };
     const data = encodeEntry(entry, packed);
     const spans = traces.map(({ traceparent }) => tracer.begin('append', traceparent, { index }));
-    const fate = await stopwatches.append.time(this.#ports.clock, () => this.#write(index, data));
-    for (const span of spans) span?.end(fate === 'written' ? undefined : fate);
-    if (fate === 'written' && this.#stopped === undefined) {
+    const writeResult = await stopwatches.append.time(this.#ports.clock, () =>
+      this.#write(index, data),
+    );
+    for (const span of spans) span?.end(writeResult === 'written' ? undefined : writeResult);
+    if (writeResult === 'written' && this.#stopped === undefined) {
       this.#end = index;
       replica.commit({ seq: index, data }, entry);
-      return this.#answer(answers, index);
+      return this.#settle(responses, index);
     }
     // The journal may be closed by now: the next catch-up, if there is one, brings the record.
-    if (fate === 'written' && (await this.#isApplied(index))) return this.#answer(answers, index);
+    if (writeResult === 'written' && (await this.#isApplied(index)))
+      return this.#settle(responses, index);
     // Refusals fail with the rest: they may have been decided on an older state.
-    for (const answer of answers)
-      answer.waiting.reject(fate === 'lost' || 'error' in answer ? noLeader() : lostLeadership());
+    for (const response of responses)
+      response.waiting.reject(
+        writeResult === 'lost' || 'error' in response ? noLeader() : lostLeadership(),
+      );
   }
 
   #isApplied(index: number): Promise<boolean> {
     const { clock, replica } = this.#ports;
-    return replica.reached(index, clock, Math.max(0, this.#lookUntil - clock.now()));
+    return replica.reached(index, clock, Math.max(0, this.#searchUntil - clock.now()));
   }
 
   /** Decides the proposals that wait, as many as fit into one record. The next one is decided again for the next record. */
   #decide(index: number, at: number): Decided {
-    const answers: Answer[] = [];
+    const responses: ProposalResponse[] = [];
     const changes: Change[] = [];
     const packed: Uint8Array[] = [];
     const causes: Cause[] = [];
@@ -271,15 +276,19 @@ export class Committer {
       wallNow: Math.min(at, this.#ports.wallNow()),
       newId: this.#ports.newId,
     };
-    let room: number = limits.transactionBytesMax;
+    let freeBytes: number = limits.transactionBytesMax;
     while (this.#queue.length > 0 && changes.length < limits.transactionChangesMax) {
       const waiting = this.#queue[0] as Waiting;
       try {
         const decided = waiting.decide(this.#draft, ctx);
         // Applied to every decision that may describe a node, so that no two nodes get the same name.
-        const kept = withNamesakes(this.#draft, decided.changes);
-        const decision = fitted({ ...decided, changes: kept }, waiting.origin, room);
-        if (decision === undefined && answers.length > 0) break;
+        const withUniqueNames = withNamesakes(this.#draft, decided.changes);
+        const decision = fitIntoRecord(
+          { ...decided, changes: withUniqueNames },
+          waiting.origin,
+          freeBytes,
+        );
+        if (decision === undefined && responses.length > 0) break;
         if (decision === undefined) throw tooLarge();
         const [first, count] = [changes.length, decision.changes.length];
         this.#extendDraft({ index, at, changes: decision.changes }, changes);
@@ -287,17 +296,17 @@ export class Committer {
         if (cause !== undefined && count > 0) causes.push({ ...cause, first, count });
         packed.push(...decision.packed);
         if (traceparent !== undefined && count > 0) traces.push({ traceparent, first, count });
-        room -= decision.bytes;
-        answers.push({ waiting, result: decision.result });
+        freeBytes -= decision.bytes;
+        responses.push({ waiting, result: decision.result });
       } catch (error) {
-        answers.push({ waiting, error });
+        responses.push({ waiting, error });
       }
       this.#queue.shift();
       if (changes.length === 0 || waiting.origin.canWait) continue;
-      this.#busyUntil = this.#ports.clock.now() + ridingMs;
-      this.#queue.push(...this.#riders.splice(0));
+      this.#busyUntil = this.#ports.clock.now() + piggybackWaitMs;
+      this.#queue.push(...this.#piggybacking.splice(0));
     }
-    return { answers, changes, packed, causes, traces };
+    return { responses, changes, packed, causes, traces };
   }
 
   /** Adds one decision to the draft and to `changes`. One that cannot be applied leaves both unchanged. */
@@ -314,8 +323,8 @@ export class Committer {
   }
 
   /** Appends a record, with retries. Every attempt sends the same bytes, so the log's record at `index` reveals the outcome. */
-  async #write(index: number, data: Uint8Array): Promise<Fate> {
-    const { stateLog, clock, patienceMs } = this.#ports;
+  async #write(index: number, data: Uint8Array): Promise<WriteResult> {
+    const { stateLog, clock, commitTimeoutMs } = this.#ports;
     const began = clock.now();
     for (;;) {
       if (this.#stopped === undefined) {
@@ -325,8 +334,8 @@ export class Committer {
       const found = await this.#find(index, data);
       if (found === 'lost') this.#depose();
       if (found !== 'unknown') return found;
-      if (this.#stopped !== undefined && clock.now() >= this.#lookUntil) return 'unknown';
-      if (clock.now() - began >= patienceMs()) this.#depose();
+      if (this.#stopped !== undefined && clock.now() >= this.#searchUntil) return 'unknown';
+      if (clock.now() - began >= commitTimeoutMs()) this.#depose();
       this.#refuseOverdue();
       await new Promise<void>((resolve) => {
         clock.setTimeout(resolve, pollMs(retry, clock.now() - began));
@@ -335,16 +344,16 @@ export class Committer {
   }
 
   /** Reads the log to learn whether our record is at `index`. Another writer's record counts only if the stream's leader confirms it. */
-  async #find(index: number, data: Uint8Array): Promise<Fate> {
+  async #find(index: number, data: Uint8Array): Promise<WriteResult> {
     const { stateLog } = this.#ports;
     const isOurs = (record: LogRecord): boolean => Buffer.compare(record.data, data) === 0;
     // A failed read proves nothing: the outcome stays unknown, and the caller tries again.
     const [record] = await stateLog.read(index, 1).catch(() => []);
     if (record?.seq !== index) return 'unknown';
     if (isOurs(record)) return 'written';
-    const sure = await stateLog.confirm(index).catch(() => undefined);
-    if (sure === undefined) return 'unknown';
-    return isOurs(sure) ? 'written' : 'lost';
+    const confirmed = await stateLog.confirm(index).catch(() => undefined);
+    if (confirmed === undefined) return 'unknown';
+    return isOurs(confirmed) ? 'written' : 'lost';
   }
 
   #depose(): void {
@@ -361,22 +370,22 @@ export class Committer {
     for (const waiting of overdue) waiting.reject(noLeader());
   }
 
-  #answer(answers: readonly Answer[], index: number): void {
+  #settle(responses: readonly ProposalResponse[], index: number): void {
     assert(
       index <= this.#ports.replica.store.index,
       `record ${index} is acknowledged, not applied`,
     );
-    for (const answer of answers)
-      if ('error' in answer) answer.waiting.reject(answer.error);
-      else answer.waiting.resolve({ result: answer.result, index });
+    for (const response of responses)
+      if ('error' in response) response.waiting.reject(response.error);
+      else response.waiting.resolve({ result: response.result, index });
   }
 }
 
 /** Returns the results of forwarded commands, which the record carries so that their senders can learn the outcome. */
-function doneIn(answers: readonly Answer[]): { done?: readonly DoneCommand[] } {
-  const done = answers.flatMap((answer) =>
-    'result' in answer && answer.waiting.origin.id !== undefined
-      ? [{ id: answer.waiting.origin.id, result: answer.result }]
+function doneIn(responses: readonly ProposalResponse[]): { done?: readonly DoneCommand[] } {
+  const done = responses.flatMap((response) =>
+    'result' in response && response.waiting.origin.id !== undefined
+      ? [{ id: response.waiting.origin.id, result: response.result }]
       : [],
   );
   return done.length === 0 ? {} : { done };

@@ -55,7 +55,7 @@ import { VolumeVerifier } from './reconcile/volume-verifier.ts';
 import { VolumeReconciler } from './reconcile/volumes.ts';
 
 export interface LeaderPorts
-  extends Omit<TermPorts, 'term' | 'mayServe' | 'room'>,
+  extends Omit<TermPorts, 'term' | 'mayServe' | 'diskSpace'>,
     Pick<
       LeaderCommandsPorts,
       'command' | 'newJoinToken' | 'newUnlockKey' | 'secretDrivers' | 'networkDrivers'
@@ -125,7 +125,7 @@ export class Leader {
       ...ports,
       term: this.term,
       mayServe: () => lease.isHeld(),
-      room: () => lease.room(),
+      diskSpace: () => lease.diskSpace(),
       acknowledgedAt: (manager: string) => lease.acknowledgedAt(manager),
       isAbsent: (manager: string) => lease.isAbsent(manager),
       probeHost: ports.probeHost ?? (() => Promise.resolve('nothing' as const)),

@@ -1,6 +1,6 @@
 import type { Bus } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
-import type { Room } from '../../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../../domain/common/disk-space.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -17,5 +17,5 @@ export interface TermPorts extends Runtime {
   /** Reports whether this leader holds the lease, and so may serve the cluster's requests. */
   readonly mayServe: () => boolean;
   /** Returns the level of free space on the managers' disks. */
-  readonly room: () => Room;
+  readonly diskSpace: () => FreeSpaceLevel;
 }

@@ -31,10 +31,10 @@ interface Fitted {
  * Returns as much of a decision as fits into `freeBytes`: all of it, the first changes of a plan, or undefined.
  * @param origin is stored in the record too, so it counts towards the size
  */
-export function fitted<T>(
+export function fitIntoRecord<T>(
   decision: Proposal<T>,
   { id, cause, traceparent }: Origin,
-  room: number,
+  freeBytes: number,
 ): (Proposal<T> & Fitted) | undefined {
   const { changes, result, cut } = decision;
   let bytes = id === undefined ? 0 : packedBytes({ id, result });
@@ -43,12 +43,12 @@ export function fitted<T>(
   const packed: Uint8Array[] = [];
   for (const [i, change] of changes.entries()) {
     const next = packChange(change);
-    if (bytes + next.length > room)
+    if (bytes + next.length > freeBytes)
       return cut === undefined || i === 0
         ? undefined
         : { changes: changes.slice(0, i), packed, result: cut.result, bytes };
     packed.push(next);
     bytes += next.length;
   }
-  return bytes > room ? undefined : { changes, packed, result, bytes };
+  return bytes > freeBytes ? undefined : { changes, packed, result, bytes };
 }

@@ -1,5 +1,5 @@
 import type { LogGroup } from '../../../bus/ports.ts';
-import { leavesLead } from '../../../domain/managers/membership/form.ts';
+import { shouldYieldLeadership } from '../../../domain/managers/membership/form.ts';
 import { pause } from '../../../lib/clock.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -9,7 +9,7 @@ export interface HandoverPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly nodeId: string;
   readonly managers: () => readonly string[];
   readonly replica: Pick<Replica, 'store'>;
-  readonly group?: Pick<LogGroup, 'survey' | 'handLead'>;
+  readonly group?: Pick<LogGroup, 'survey' | 'transferLeadership'>;
   /** Returns when the last heartbeat that a manager has acknowledged was sent, on the clock, or undefined if there is none. */
   readonly acknowledgedAt: (manager: string) => number | undefined;
   /** Stops accepting commands. Resolves when the record in flight has its outcome. */
@@ -41,7 +41,8 @@ export async function handOver(ports: HandoverPorts): Promise<string | undefined
   );
   const [first, second] = candidates(ports, logLeader);
   // If possible, the stream's leader goes to another host than the swarm's next leader.
-  if (logLeader === nodeId) await within(limitMs.logLead, group?.handLead(second ?? first));
+  if (logLeader === nodeId)
+    await within(limitMs.logLead, group?.transferLeadership(second ?? first));
   await within(limitMs.record, finish());
   return first;
 }
@@ -54,7 +55,9 @@ function candidates(
   const since = clock.now() - 3 * termMs.heartbeatEvery;
   const heardAt = (id: string): number => acknowledgedAt(id) ?? Number.NEGATIVE_INFINITY;
   return managers()
-    .filter((id) => id !== nodeId && heardAt(id) >= since && !leavesLead(replica.store, id))
+    .filter(
+      (id) => id !== nodeId && heardAt(id) >= since && !shouldYieldLeadership(replica.store, id),
+    )
     .toSorted(
       (a, b) => Number(a === logLeader) - Number(b === logLeader) || heardAt(b) - heardAt(a),
     );

@@ -20,14 +20,14 @@ export class LeaseGrant {
   #grantedEpoch = 0;
   #grantedTo = '';
   /** The time from which the newest leader gets grants. */
-  #from: number;
+  #grantsFrom: number;
 
   /** All times in this class are ms on the monotonic clock. */
   constructor(generation: number, now: number, noGrantSince = now) {
     this.#generation = generation;
     this.#lastAt = now;
     this.#grantedAt = noGrantSince;
-    this.#from = noGrantSince + termMs.grantGap;
+    this.#grantsFrom = noGrantSince + termMs.grantGap;
   }
 
   /** Returns the highest epoch known from heartbeats. */
@@ -44,11 +44,11 @@ export class LeaseGrant {
    * Records a leader's heartbeat, and returns whether its lease may count on this manager.
    * @param logEpoch highest epoch that this manager has seen in the log
    */
-  hear(heartbeat: LeaderHeartbeat, logEpoch: number, now: number): boolean {
-    if (!this.#take(heartbeat, logEpoch)) return false;
+  onHeartbeat(heartbeat: LeaderHeartbeat, logEpoch: number, now: number): boolean {
+    if (!this.#acceptEpoch(heartbeat, logEpoch)) return false;
     this.#lastAt = now;
     this.#heardAt = now;
-    if (now < this.#from) return false;
+    if (now < this.#grantsFrom) return false;
     this.#grantedAt = now;
     this.#grantedEpoch = heartbeat.epoch;
     this.#grantedTo = heartbeat.nodeId;
@@ -68,9 +68,9 @@ export class LeaseGrant {
       nodeId === this.#grantedTo
     ) {
       this.#grantedAt = never;
-      if (epoch < this.#epoch) this.#from = never;
+      if (epoch < this.#epoch) this.#grantsFrom = never;
     }
-    if (!this.#take(abdication, logEpoch)) return false;
+    if (!this.#acceptEpoch(abdication, logEpoch)) return false;
     this.#nodeId = '';
     this.#lastAt = never;
     return true;
@@ -97,12 +97,12 @@ export class LeaseGrant {
   }
 
   /** Records the newest epoch and its leader. Returns false for a message of an older epoch or of another leader. */
-  #take({ generation, epoch, nodeId }: Abdication, logEpoch: number): boolean {
+  #acceptEpoch({ generation, epoch, nodeId }: Abdication, logEpoch: number): boolean {
     if (generation !== this.#generation || epoch < this.#epoch || epoch < logEpoch) return false;
     if (epoch === this.#epoch) return nodeId === this.#nodeId;
     this.#epoch = epoch;
     this.#nodeId = nodeId;
-    this.#from = this.#grantedAt + termMs.grantGap;
+    this.#grantsFrom = this.#grantedAt + termMs.grantGap;
     return true;
   }
 }

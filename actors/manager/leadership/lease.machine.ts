@@ -1,6 +1,6 @@
 import { fromCallback, setup } from 'xstate';
 import type { HeartbeatReply } from '../../../bus/bodies.ts';
-import type { Room } from '../../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../../domain/common/disk-space.ts';
 import { type Clock, untilTick } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
 import { provided, providedCallback } from '../../../supervisors/provided.ts';
@@ -38,7 +38,7 @@ interface Context {
   /** The last record on each other manager's disk. Also written without a transition. */
   readonly kept: Map<string, number>;
   /** The level of free disk space on each other manager. */
-  readonly rooms: Map<string, Room>;
+  readonly rooms: Map<string, FreeSpaceLevel>;
 }
 
 /** Reports whether the lease holds at this moment, even if the machine has not noticed a change yet. */
@@ -62,12 +62,12 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       open = false;
       clock.clearTimeout(timer);
     };
-    const look = (): void => {
+    const checkLease = (): void => {
       const before = held;
       held = holdsLease(ports, input);
       if (held !== before) sendBack({ type: held ? 'acquired' : 'lost' });
     };
-    const tell = async (manager: string): Promise<void> => {
+    const sendHeartbeat = async (manager: string): Promise<void> => {
       const at = clock.now();
       const reply = await heartbeat(manager);
       if (!open || reply === undefined) return;
@@ -77,7 +77,7 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       // a manager in another generation replies with the records of that one
       kept.set(manager, reply.kept);
       sentAt.set(manager, Math.max(at, sentAt.get(manager) ?? at));
-      look();
+      checkLease();
     };
     const isAtRest = (others: readonly string[]): boolean => {
       if (lastRound?.index !== index()) return false;
@@ -90,8 +90,8 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       const periodMs = isAtRest(others) ? termMs.heartbeatAtRest : termMs.heartbeatEvery;
       timer = clock.setTimeout(round, untilTick(clock, periodMs));
       lastRound = { at: clock.now(), index: index() };
-      for (const id of others) background(tell(id), report, 'heartbeat_failed');
-      look();
+      for (const id of others) background(sendHeartbeat(id), report, 'heartbeat_failed');
+      checkLease();
     };
     scope.addEventListener('abort', close, { once: true });
     round();

@@ -5,22 +5,22 @@ import {
 } from '../../../bus/bodies.ts';
 import { BusError } from '../../../bus/ports.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import { type Room, roomOfMajority } from '../../../domain/common/disk-room.ts';
+import { type FreeSpaceLevel, majorityFreeSpaceLevel } from '../../../domain/common/disk-space.ts';
 import { ChangeSignal } from '../../../lib/async.ts';
 import { ActorChild } from '../../../supervisors/child.ts';
 import { reasonOf } from '../../../supervisors/restart-policy.ts';
 import type { TermPorts } from '../leader/ports.ts';
 import type { Replica } from '../replica/replica.ts';
 import { holdsLease, leaseLogic, type LeaseMachinePorts } from './lease.machine.ts';
-import { isSupportPending, keptByAll, listenersOf, termMs } from './quorum.ts';
+import { isSupportPending, persistedByAll, listenersOf, termMs } from './quorum.ts';
 
 export interface LeasePorts
   extends Pick<TermPorts, 'clock' | 'report' | 'nodeId' | 'term' | 'bus' | 'registry'> {
-  readonly replica: Pick<Replica, 'store' | 'kept'>;
+  readonly replica: Pick<Replica, 'store' | 'persistedIndex'>;
   readonly managers: () => readonly string[];
   /** When this manager may begin to grant itself the lease. */
   readonly ownFrom: number;
-  readonly diskRoom?: () => Room;
+  readonly diskRoom?: () => FreeSpaceLevel;
   readonly emit: (event: LeaseChange) => void;
 }
 export type LeaseChange =
@@ -43,7 +43,7 @@ export class Lease {
   readonly #silent = new Set<string>();
   /** Whether each manager has acknowledged the last heartbeat. Those that have not responded to it are absent. */
   readonly #support = new Map<string, boolean>();
-  readonly #answered = new ChangeSignal();
+  readonly #responded = new ChangeSignal();
   #isOver = false;
 
   constructor(ports: LeasePorts) {
@@ -85,12 +85,12 @@ export class Lease {
 
   /** Reports whether a majority of the managers supports this leader at this moment. */
   isHeld(): boolean {
-    return !this.#isOver && holdsLease(this.#machinePorts, this.#answers);
+    return !this.#isOver && holdsLease(this.#machinePorts, this.#responses);
   }
 
   /** Returns when the last heartbeat that a manager has acknowledged was sent, or undefined if there is none. */
   acknowledgedAt(manager: string): number | undefined {
-    return this.#answers.sentAt.get(manager);
+    return this.#responses.sentAt.get(manager);
   }
 
   /** Reports whether a manager has no subscription on the bus, because it has exited or lost its connection. */
@@ -103,15 +103,15 @@ export class Lease {
     const { clock, managers } = this.#ports;
     const deadline = clock.now() + termMs.grantGap + termMs.heartbeatEvery;
     while (this.isHeld() && isSupportPending(managers(), this.#support) && clock.now() < deadline)
-      await this.#answered.pause(clock, deadline - clock.now());
+      await this.#responded.pause(clock, deadline - clock.now());
   }
 
   /** Returns the level of free disk space that a majority of the managers has. */
-  room(): Room {
+  diskSpace(): FreeSpaceLevel {
     const { managers, nodeId, diskRoom } = this.#ports;
-    const { rooms } = this.#answers;
+    const { rooms } = this.#responses;
     const others = managers().filter((id) => id !== nodeId);
-    return roomOfMajority([
+    return majorityFreeSpaceLevel([
       diskRoom?.() ?? 'enough',
       ...others.map((id) => rooms.get(id) ?? 'enough'),
     ]);
@@ -119,16 +119,16 @@ export class Lease {
 
   /** Returns the first record that the log must retain. Every other manager has the earlier ones on its own disk. */
   neededFrom(): number {
-    return keptByAll(this.#ports.managers(), this.#ports.nodeId, this.#answers.kept);
+    return persistedByAll(this.#ports.managers(), this.#ports.nodeId, this.#responses.kept);
   }
 
-  get #answers() {
+  get #responses() {
     return this.#child.actor.getSnapshot().context;
   }
 
   async #heartbeat(manager: string): Promise<HeartbeatReply | undefined> {
     const { bus, nodeId, term, replica, managers, emit } = this.#ports;
-    const kept = { ...Object.fromEntries(this.#answers.kept), [nodeId]: replica.kept };
+    const kept = { ...Object.fromEntries(this.#responses.kept), [nodeId]: replica.persistedIndex };
     emit({ type: 'kept', kept });
     const body: LeaderHeartbeat = { ...term, nodeId, index: replica.store.index, kept };
     const reply = await bus
@@ -140,7 +140,7 @@ export class Lease {
       });
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
-    this.#answered.notify();
+    this.#responded.notify();
     // A joining manager misses heartbeats until it has the state, and is present before it acknowledges any.
     const isJoining = !managers().includes(manager);
     if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))

@@ -13,13 +13,13 @@ import { imagesInUse, imagesToKeep } from '../../../domain/orchestration/images/
 import {
   onlyPinned,
   type PinnedImage,
-  sourcesOfOne,
+  sourcesOfBestImage,
 } from '../../../domain/orchestration/images/offer.ts';
 import { limits } from '../../../domain/common/limits.ts';
 import { plainFields } from '../../../domain/common/same-data.ts';
 import type { View } from '../../../domain/store/view.ts';
 import type { SearchResult } from './image-search.ts';
-import { inTurn } from './trees.ts';
+import { mapInBatches } from './trees.ts';
 
 type Requests = Pick<Bus, 'request'>;
 
@@ -36,7 +36,7 @@ export interface PushOfNode extends PushState {
   readonly isTemporary?: boolean;
 }
 
-const answerLimitMs = 5_000;
+const requestLimitMs = 5_000;
 /** Timeout for finding unused images, for which a node may inspect each of its images, ms. */
 const findLimitMs = 20_000;
 /** Timeout for removing images, which takes a while for large ones, ms. */
@@ -53,14 +53,14 @@ export const imagesOf = (
 const listsOf = (
   bus: Requests,
   nodeIds: readonly string[],
-  ask: object,
-  limitMs = answerLimitMs,
+  request: object,
+  limitMs = requestLimitMs,
 ): Promise<readonly ImagesOfNode[]> =>
-  inTurn(nodeIds, async (nodeId) => {
+  mapInBatches(nodeIds, async (nodeId) => {
     const none = { nodeId, images: [], left: 0 };
-    const answer = await answerOf(bus, nodeId, ask, limitMs);
-    if (typeof answer === 'string') return { ...none, error: answer };
-    const list = imageListFrom(answer);
+    const response = await sendImageRequest(bus, nodeId, request, limitMs);
+    if (typeof response === 'string') return { ...none, error: response };
+    const list = imageListFrom(response);
     return list === undefined
       ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, images: list.images, left: list.left };
@@ -76,8 +76,8 @@ export async function pruneImages(
   nodeIds: readonly string[],
   isDry: boolean,
 ): Promise<readonly ImagesOfNode[]> {
-  const ask = { fetched: limits.imagesListedMax, keep: imagesToKeep(view) };
-  const found = await listsOf(bus, nodeIds, ask, findLimitMs);
+  const request = { fetched: limits.imagesListedMax, keep: imagesToKeep(view) };
+  const found = await listsOf(bus, nodeIds, request, findLimitMs);
   // a service may have been created meanwhile
   const used = imagesInUse(view);
   return Promise.all(
@@ -85,16 +85,16 @@ export async function pruneImages(
       const unused = images.filter(({ name }) => !used.has(name));
       if (isDry || unused.length === 0) return { nodeId, ...rest, images: unused };
       const remove = unused.map(({ name }) => name);
-      const answer = await answerOf(
+      const response = await sendImageRequest(
         bus,
         nodeId,
         { remove, keep: imagesToKeep(view) },
         removeLimitMs,
       );
-      const removed = removedImagesFrom(answer);
+      const removed = removedImagesFrom(response);
       if (removed !== undefined)
         return { nodeId, ...rest, images: unused.filter(({ name }) => removed.includes(name)) };
-      const error = typeof answer === 'string' ? answer : 'the node sent an invalid response';
+      const error = typeof response === 'string' ? response : 'the node sent an invalid response';
       return { nodeId, images: [], left: 0, error };
     }),
   );
@@ -125,10 +125,10 @@ export async function pushImage(
       'NotFound',
       `no locally built or loaded image "${image}" was found on any node; nodes pull registry images directly`,
     );
-  return inTurn(nodeIds, async (nodeId): Promise<PushOfNode> => {
+  return mapInBatches(nodeIds, async (nodeId): Promise<PushOfNode> => {
     const none = { nodeId, state: 'failed', percent: 0, from: [] } as const;
     const platform = view.node(nodeId)?.description?.platform;
-    const fitting = sourcesOfOne(found, platform);
+    const fitting = sourcesOfBestImage(found, platform);
     const [first] = fitting;
     if (first === undefined) return { ...none, error: 'the image is for other platforms' };
     const pin = { id: first.id, key: first.key };
@@ -137,9 +137,9 @@ export async function pushImage(
     const sources = fitting
       .filter((source) => source.nodeId !== nodeId)
       .slice(0, limits.imageSourcesMax);
-    const answer = await answerOf(bus, nodeId, { push: image, sources });
-    if (typeof answer === 'string') return { ...none, pin, error: answer, isTemporary: true };
-    const state = pushStateFrom(answer);
+    const response = await sendImageRequest(bus, nodeId, { push: image, sources });
+    if (typeof response === 'string') return { ...none, pin, error: response, isTemporary: true };
+    const state = pushStateFrom(response);
     return state === undefined
       ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, pin, ...state };
@@ -147,15 +147,15 @@ export async function pushImage(
 }
 
 /** Sends an image request to a node. Resolves with the response, or with the error's text as a string. */
-async function answerOf(
+async function sendImageRequest(
   bus: Requests,
   nodeId: string,
-  ask: object,
-  limitMs = answerLimitMs,
+  request: object,
+  limitMs = requestLimitMs,
 ): Promise<unknown> {
   try {
-    const answer = await bus.request(subjects.node(nodeId, 'image'), ask, limitMs);
-    return wireFaultFrom(plainFields(answer)?.['error'])?.message ?? answer;
+    const response = await bus.request(subjects.node(nodeId, 'image'), request, limitMs);
+    return wireFaultFrom(plainFields(response)?.['error'])?.message ?? response;
   } catch (error) {
     return `the node is not responding: ${errorText(error)}`;
   }

@@ -4,7 +4,7 @@ import { subjects } from '../../../bus/subjects.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
 import { ChangeSignal, pollMs, Rounds } from '../../../lib/async.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
-import { isNoLeader, noAnswer, noLeader, tooLarge } from '../faults.ts';
+import { isNoLeader, noResponse, noLeader, tooLarge } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Serving } from './peers.ts';
@@ -16,17 +16,17 @@ export interface LeaderRouterPorts<Leader extends Serving>
   readonly replica: Replica;
   readonly generation: number;
   /** Returns this manager's leader while it holds the lease, and otherwise undefined. */
-  readonly here: () => Leader | undefined;
+  readonly localLeader: () => Leader | undefined;
   /** Returns the other manager that seems to lead, or '' for none, and the newest epoch known from heartbeats. */
-  readonly elsewhere: () => Elsewhere;
+  readonly remoteLeader: () => RemoteLeader;
 }
-interface Elsewhere {
+interface RemoteLeader {
   readonly manager: string;
   readonly epoch: number;
 }
 
 /** How long a request waits for a leader, ms, until it gets Swarm's no-leader text. */
-export const leaderPatienceMs = 5_000;
+export const leaderWaitMs = 5_000;
 /** Time limits for a remote leader, ms: for a command, and for the index of its state. */
 const commandTimeoutMs = 10_000;
 const indexTimeoutMs = 1_000;
@@ -35,7 +35,7 @@ const ownTimeoutMs = 20_000;
 /** How long this manager's copy may take to catch up with the leader, ms. */
 const catchUpMs = 5_000;
 /** Interval between checks for a leader while no notice of one arrives. */
-const lookAgain = { firstMs: 10, maxMs: 100 } as const;
+const leaderPolls = { firstMs: 10, maxMs: 100 } as const;
 
 /** Finds the leader for commands and reads. Only a request that was certainly not carried out is repeated. */
 export class LeaderRouter<Leader extends Serving> {
@@ -52,8 +52,8 @@ export class LeaderRouter<Leader extends Serving> {
   constructor(ports: LeaderRouterPorts<Leader>) {
     this.#ports = ports;
     const leaderIndex = async (): Promise<number | undefined> => {
-      const { manager } = ports.elsewhere();
-      return manager === '' ? undefined : await this.#askIndex(manager);
+      const { manager } = ports.remoteLeader();
+      return manager === '' ? undefined : await this.#requestIndex(manager);
     };
     this.#forwards = new PendingForwards({ ...ports, leaderIndex });
   }
@@ -64,7 +64,7 @@ export class LeaderRouter<Leader extends Serving> {
 
   /** Returns how far the leader's wall clock is ahead of this manager's, as of the last `settle`, ms. */
   leaderClockOffsetMs(): number {
-    return this.#ports.here() === undefined ? this.#remoteClockOffsetMs : 0;
+    return this.#ports.localLeader() === undefined ? this.#remoteClockOffsetMs : 0;
   }
 
   close(): void {
@@ -82,25 +82,25 @@ export class LeaderRouter<Leader extends Serving> {
   }
 
   /** Limits the wait for `work`. Rejects with `noResponse` after the timeout, though the work may still complete. */
-  #inTime<T>(work: Promise<T>): Promise<T> {
+  #withTimeout<T>(work: Promise<T>): Promise<T> {
     const { clock } = this.#ports;
     return new Promise((resolve, reject) => {
-      const timer = clock.setTimeout(() => reject(noAnswer()), ownTimeoutMs);
+      const timer = clock.setTimeout(() => reject(noResponse()), ownTimeoutMs);
       work.then(resolve, reject).finally(() => clock.clearTimeout(timer));
     });
   }
 
   /** Resolves when this manager's copy has everything that was acknowledged before. Rejects with a Fault. */
   async settle(): Promise<void> {
-    const { replica, clock, here } = this.#ports;
-    if (here() !== undefined) return;
+    const { replica, clock, localLeader } = this.#ports;
+    if (localLeader() !== undefined) return;
     const index = await this.#index.next();
     if (!(await replica.reached(index, clock, catchUpMs))) throw noLeader();
   }
 
   /** Waits until this manager leads, and returns its leader. Rejects with a Fault unless that happens soon. */
   lead(): Promise<Leader> {
-    return this.#retry(() => Promise.resolve(this.#ports.here()));
+    return this.#retry(() => Promise.resolve(this.#ports.localLeader()));
   }
 
   /** Sends a command to the current leader once. The result is undefined if it certainly did nothing, so that a retry is safe. */
@@ -108,55 +108,55 @@ export class LeaderRouter<Leader extends Serving> {
     name: string,
     body: unknown,
   ): Promise<ForwardOutcome<Committed<unknown>>> | undefined {
-    const leader = this.#ports.here();
+    const leader = this.#ports.localLeader();
     if (leader !== undefined)
-      return this.#inTime(leader.commands.run(name, body)).catch(unlessNotTaken);
-    const other = this.#ports.elsewhere();
+      return this.#withTimeout(leader.commands.run(name, body)).catch(unlessNotTaken);
+    const other = this.#ports.remoteLeader();
     return other.manager === '' ? undefined : this.#forward(other, name, body);
   }
 
   #tryIndex(): Promise<ForwardOutcome<number>> | undefined {
-    const leader = this.#ports.here();
+    const leader = this.#ports.localLeader();
     if (leader !== undefined) return Promise.resolve(leader.index());
-    const { manager } = this.#ports.elsewhere();
-    return manager === '' ? undefined : this.#askIndex(manager);
+    const { manager } = this.#ports.remoteLeader();
+    return manager === '' ? undefined : this.#requestIndex(manager);
   }
 
   /** Repeats an attempt, with whichever manager leads by then, until there is a result or the time limit. */
   async #retry<T>(attempt: () => Promise<ForwardOutcome<T>> | undefined): Promise<T> {
     const { clock } = this.#ports;
-    const deadline = clock.now() + leaderPatienceMs;
+    const deadline = clock.now() + leaderWaitMs;
     for (;;) {
       if (this.#closed) throw noLeader();
       const found = await attempt();
       if (found !== undefined) return found;
       const left = deadline - clock.now();
       if (left <= 0) throw noLeader();
-      await this.#changes.pause(clock, Math.min(left, pollMs(lookAgain, leaderPatienceMs - left)));
+      await this.#changes.pause(clock, Math.min(left, pollMs(leaderPolls, leaderWaitMs - left)));
     }
   }
 
   #forward(
-    { manager, epoch }: Elsewhere,
+    { manager, epoch }: RemoteLeader,
     name: string,
     body: unknown,
   ): Promise<ForwardOutcome<Committed<unknown>>> {
     const { generation, newId } = this.#ports;
     const command: ForwardedCommand = { generation, epoch, id: newId(), name, body };
-    const ask = async () => {
+    const send = async () => {
       const reply = forwardReplyFrom(
         await this.#request(manager, 'command', command, commandTimeoutMs),
       );
       if (reply === undefined) return undefined;
-      if (reply.ok) return { asked: { result: reply.result, index: reply.index } };
-      if ('leading' in reply) return { asked: undefined };
+      if (reply.ok) return { outcome: { result: reply.result, index: reply.index } };
+      if ('leading' in reply) return { outcome: undefined };
       throw faultOf(reply.error);
     };
-    return this.#forwards.run(command, ask, commandTimeoutMs);
+    return this.#forwards.run(command, send, commandTimeoutMs);
   }
 
   /** Requests the index of a remote leader's state. Resolves with undefined on every failure, because a read can be repeated safely. */
-  async #askIndex(manager: string): Promise<ForwardOutcome<number>> {
+  async #requestIndex(manager: string): Promise<ForwardOutcome<number>> {
     const reply = indexReplyFrom(await this.#request(manager, 'index', {}, indexTimeoutMs));
     if (reply?.ok !== true) return undefined;
     this.#remoteClockOffsetMs = reply.at === undefined ? 0 : reply.at - this.#ports.wallNow();

@@ -1,7 +1,7 @@
 import type { LogEntry } from '../../../bus/log-entry.ts';
 import { background } from '../../../lib/report.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
-import { isLostLeadership, noAnswer } from '../faults.ts';
+import { isLostLeadership, noResponse } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';
 
@@ -9,7 +9,7 @@ import type { Replica } from '../replica/replica.ts';
 export type ForwardOutcome<T> = T | undefined;
 
 /** How long the leader's reply may lag behind the record, ms. Afterwards the leader's index is polled at this interval. */
-const replyPatienceMs = 250;
+const replyLagMs = 250;
 
 export interface PendingForwardsPorts extends Pick<Runtime, 'clock' | 'report'> {
   readonly replica: Replica;
@@ -21,7 +21,7 @@ interface PendingForward {
   readonly epoch: number;
   done?: Committed<unknown>;
   timer?: number;
-  readonly settle: (asked: ForwardOutcome<Committed<unknown>>) => void;
+  readonly settle: (outcome: ForwardOutcome<Committed<unknown>>) => void;
 }
 
 /**
@@ -48,17 +48,17 @@ export class PendingForwards {
    */
   run(
     { id, epoch }: { readonly id: string; readonly epoch: number },
-    ask: () => Promise<{ readonly asked: ForwardOutcome<Committed<unknown>> } | undefined>,
+    send: () => Promise<{ readonly outcome: ForwardOutcome<Committed<unknown>> } | undefined>,
     limitMs: number,
   ): Promise<ForwardOutcome<Committed<unknown>>> {
     const { clock } = this.#ports;
     let timer: number;
     return new Promise<ForwardOutcome<Committed<unknown>>>((resolve, reject) => {
-      timer = clock.setTimeout(() => reject(noAnswer()), limitMs);
+      timer = clock.setTimeout(() => reject(noResponse()), limitMs);
       this.#open.set(id, { epoch, settle: resolve });
-      ask().then(
+      send().then(
         (known) => {
-          if (known !== undefined) resolve(known.asked);
+          if (known !== undefined) resolve(known.outcome);
         },
         (error: unknown) => {
           // A deposed leader knows no more than this manager.
@@ -93,7 +93,7 @@ export class PendingForwards {
     };
     forward.timer = clock.setTimeout(
       () => background(confirm(), report, 'command_not_confirmed'),
-      replyPatienceMs,
+      replyLagMs,
     );
   }
 }

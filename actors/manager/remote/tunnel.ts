@@ -1,6 +1,6 @@
-import { type FeedAnswer, feedAnswerFrom } from '../../../bus/feed-bodies.ts';
+import { type FeedResponse, feedResponseFrom } from '../../../bus/feed-bodies.ts';
 import { BusError } from '../../../bus/ports.ts';
-import type { TunnelAsk, TunnelTarget } from '../../../bus/tunnel-bodies.ts';
+import type { TunnelStreamRequest, TunnelTarget } from '../../../bus/tunnel-bodies.ts';
 import { faultOf } from '../../../bus/wire-fault.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import { limits } from '../../../domain/common/limits.ts';
@@ -55,17 +55,17 @@ class Tunnel implements ByteStream {
     this.#stream = ports.newId();
     this.incoming = this.#receive();
     // without renewals the node ends the connection itself
-    this.#keep().catch(() => this.#scope.abort());
+    this.#renewLease().catch(() => this.#scope.abort());
   }
 
   async open(to: TunnelTarget | undefined): Promise<void> {
-    const ask: TunnelAsk = { ask: 'open', stream: this.#stream, ...(to && { to }) };
-    await this.#ask(ask, holdMs, outageMs + reconnectMs);
+    const ask: TunnelStreamRequest = { ask: 'open', stream: this.#stream, ...(to && { to }) };
+    await this.#request(ask, holdMs, outageMs + reconnectMs);
   }
 
   async write(data: Uint8Array): Promise<void> {
-    for (let at = 0; at < data.length; at += limits.logAnswerBytesMax)
-      await this.#send(data.subarray(at, at + limits.logAnswerBytesMax), false);
+    for (let at = 0; at < data.length; at += limits.logResponseBytesMax)
+      await this.#send(data.subarray(at, at + limits.logResponseBytesMax), false);
   }
   end(): Promise<void> {
     return this.#send(new Uint8Array(), true);
@@ -77,9 +77,9 @@ class Tunnel implements ByteStream {
   }
 
   async *#receive(): AsyncGenerator<Uint8Array> {
-    const about = { stream: this.#stream, bytes: limits.logAnswerBytesMax, holdMs };
+    const about = { stream: this.#stream, bytes: limits.logResponseBytesMax, holdMs };
     for (let seq = 1; ; seq++) {
-      const { frames, end } = await this.#ask({ ask: 'next', seq, ...about }, holdMs + lateMs);
+      const { frames, end } = await this.#request({ ask: 'next', seq, ...about }, holdMs + lateMs);
       if (frames.length > 0) yield frames;
       if (end) return;
     }
@@ -89,24 +89,34 @@ class Tunnel implements ByteStream {
     this.#seqWritten += 1;
     const seq = this.#seqWritten;
     // The other end may leave its input unread for any time. The other direction notices when the node is lost.
-    const patience = Number.POSITIVE_INFINITY;
-    await this.#ask({ ask: 'write', stream: this.#stream, seq, data, end }, holdMs, patience);
+    const retryLimitMs = Number.POSITIVE_INFINITY;
+    await this.#request(
+      { ask: 'write', stream: this.#stream, seq, data, end },
+      holdMs,
+      retryLimitMs,
+    );
   }
 
-  async #ask(
-    ask: TunnelAsk,
+  async #request(
+    request: TunnelStreamRequest,
     timeoutMs: number,
-    patience = retryForMs,
-  ): Promise<Extract<FeedAnswer, { readonly ok: true }>> {
+    retryLimitMs = retryForMs,
+  ): Promise<Extract<FeedResponse, { readonly ok: true }>> {
     const { clock } = this.#ports;
-    const answer = feedAnswerFrom(await this.#answerTo(ask, timeoutMs, clock.now() + patience));
-    if (answer === undefined)
+    const response = feedResponseFrom(
+      await this.#sendWithRetry(request, timeoutMs, clock.now() + retryLimitMs),
+    );
+    if (response === undefined)
       throw new Fault('Internal', `node ${this.#nodeId} sent an invalid response`);
-    if (!answer.ok) throw faultOf(answer.error);
-    return answer;
+    if (!response.ok) throw faultOf(response.error);
+    return response;
   }
 
-  async #answerTo(ask: TunnelAsk, timeoutMs: number, giveUpAt: number): Promise<unknown> {
+  async #sendWithRetry(
+    request: TunnelStreamRequest,
+    timeoutMs: number,
+    giveUpAt: number,
+  ): Promise<unknown> {
     const { clock } = this.#ports;
     const { signal } = this.#scope;
     for (;;) {
@@ -115,7 +125,7 @@ class Tunnel implements ByteStream {
       const isLast = leftMs <= 0;
       const attemptMs = isLast ? timeoutMs : Math.min(timeoutMs, Math.ceil(leftMs));
       try {
-        return await askActor(this.#ports, this.#address, 'tunnels', ask, attemptMs);
+        return await askActor(this.#ports, this.#address, 'tunnels', request, attemptMs);
       } catch (error) {
         if (!(error instanceof BusError)) throw error;
         if (signal.aborted || isLast)
@@ -128,7 +138,7 @@ class Tunnel implements ByteStream {
     }
   }
 
-  async #keep(): Promise<void> {
+  async #renewLease(): Promise<void> {
     const { signal } = this.#scope;
     for (;;) {
       await pause(this.#ports.clock, keepEveryMs, signal);
@@ -137,8 +147,8 @@ class Tunnel implements ByteStream {
     }
   }
 
-  #notify(ask: TunnelAsk): void {
-    tell(this.#ports, this.#address, 'tunnels', ask);
+  #notify(request: TunnelStreamRequest): void {
+    tell(this.#ports, this.#address, 'tunnels', request);
   }
 
   get #address(): string {

@@ -13,7 +13,7 @@ export interface JournalFlusherPorts extends Pick<Runtime, 'clock' | 'report'> {
 /** Interval between flushes of the journal, ms. It is a cache of the durable log, so it is written in the background. */
 const flushEveryMs = 500;
 /** Time until a failed flush is repeated, ms. */
-const againMs = 5_000;
+const retryMs = 5_000;
 
 /** Flushes the journal, and purges records that no manager needs from the log. Nothing here rejects. */
 export class JournalFlusher {
@@ -30,7 +30,7 @@ export class JournalFlusher {
       this.#timer = undefined;
       this.#flush().catch((error: unknown) => {
         this.#failed(error);
-        if (!this.#isClosed) this.flushSoon(againMs);
+        if (!this.#isClosed) this.flushSoon(retryMs);
       });
     }, ms);
   }

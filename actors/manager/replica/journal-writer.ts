@@ -18,7 +18,7 @@ export class JournalWriter {
   }
 
   append(record: LogRecord): void {
-    if (this.#isBehind) return this.#keep(record);
+    if (this.#isBehind) return this.#buffer(record);
     try {
       this.#journal.append(record);
     } catch (error) {
@@ -46,7 +46,7 @@ export class JournalWriter {
   }
 
   /** Buffers a record while a checkpoint is being written. If there are too many, they are left to the next checkpoint. */
-  #keep(record: LogRecord): void {
+  #buffer(record: LogRecord): void {
     this.#since?.push(record);
     if ((this.#since?.length ?? 0) > limits.checkpointEveryRecords) this.#since = undefined;
   }

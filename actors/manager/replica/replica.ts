@@ -47,7 +47,7 @@ export class Replica {
   readonly #weight: LogWeight;
   #compacting = false;
   /** The last record that is safe on the journal's disk. */
-  #kept = 0;
+  #persistedIndex = 0;
 
   private constructor(journal: Journal, checkpointEvery: number, leftOut: LeftOut) {
     this.#journal = new JournalWriter(journal);
@@ -81,7 +81,7 @@ export class Replica {
     }
     replica.#load(records, onRecent);
     if (onRecent) replica.watch((applied, entry) => onRecent(applied, entry, replica.store));
-    replica.#kept = replica.#store.index;
+    replica.#persistedIndex = replica.#store.index;
     return replica;
   }
 
@@ -100,8 +100,8 @@ export class Replica {
   }
 
   /** Returns the index of the last record that is safe on the journal's disk. */
-  get kept(): number {
-    return this.#kept;
+  get persistedIndex(): number {
+    return this.#persistedIndex;
   }
 
   watch(watcher: Watcher): () => void {
@@ -124,7 +124,7 @@ export class Replica {
 
   /** Resolves with true as soon as this copy has the record `index`, with false after `limitMs`. */
   reached(index: number, clock: Clock, limitMs: number): Promise<boolean> {
-    return until(this, () => this.#store.index >= index, clock, limitMs);
+    return waitForState(this, () => this.#store.index >= index, clock, limitMs);
   }
 
   /**
@@ -142,9 +142,9 @@ export class Replica {
       } catch (error) {
         if (!(error instanceof LogContradiction)) throw error;
         // without a reply nothing is proved: the record is read again
-        const sure = await stateLog.confirm(record.seq).catch(() => undefined);
-        if (isOver() || sure === undefined) return false;
-        this.accept(sure);
+        const confirmed = await stateLog.confirm(record.seq).catch(() => undefined);
+        if (isOver() || confirmed === undefined) return false;
+        this.accept(confirmed);
       }
     return true;
   }
@@ -173,9 +173,9 @@ export class Replica {
 
   /** Syncs the journal. Rejects when the disk fails; the next flush tries again. */
   async flush(): Promise<void> {
-    const seq = this.#journal.isBehind ? this.#kept : this.#store.index;
+    const seq = this.#journal.isBehind ? this.#persistedIndex : this.#store.index;
     await this.#journal.flush();
-    this.#kept = Math.max(this.#kept, seq);
+    this.#persistedIndex = Math.max(this.#persistedIndex, seq);
   }
 
   /** Returns a checkpoint of this copy, to begin another journal with. */
@@ -204,7 +204,7 @@ export class Replica {
     const tail = this.#weight.tailRecords;
     try {
       await this.#journal.checkpoint(checkpoint);
-      this.#kept = Math.max(this.#kept, seq);
+      this.#persistedIndex = Math.max(this.#persistedIndex, seq);
       const end = Math.min(seq, needed()) - tail;
       if (end > 0) await stateLog.purge(end);
     } finally {
@@ -252,7 +252,7 @@ export class Replica {
 }
 
 /** Resolves with true as soon as the state meets a condition, with false after `limitMs`. */
-export function until(
+export function waitForState(
   replica: Pick<Replica, 'watch'>,
   isMet: () => boolean,
   clock: Clock,
@@ -280,7 +280,7 @@ export interface OnLogPorts {
 }
 
 /** How long this manager may lag behind another one, ms. */
-const patienceMs = 1_000;
+const lagTimeoutMs = 1_000;
 
 /**
  * Checks whether another manager's journal, which ends with this record, agrees with the log. Resolves with true, or with a description
@@ -293,8 +293,8 @@ export async function isOnLog(
 ): Promise<true | string | undefined> {
   try {
     const { index } = await read();
-    const isThere = seq <= index || (await replica.reached(seq, clock, patienceMs));
-    if (!isThere) return `this manager has applied record ${seq}, and the log ends at ${index}`;
+    const hasRecord = seq <= index || (await replica.reached(seq, clock, lagTimeoutMs));
+    if (!hasRecord) return `this manager has applied record ${seq}, and the log ends at ${index}`;
     const record = seq === 0 ? undefined : await stateLog.confirm(seq);
     if (record === undefined) return seq === 0 ? true : undefined;
     return hashOf(record.data) === hash

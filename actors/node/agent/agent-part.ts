@@ -1,4 +1,4 @@
-import { imagesNotice, prefetchAskFrom } from '../../../bus/image-bodies.ts';
+import { imagesNotice, prefetchRequestFrom } from '../../../bus/image-bodies.ts';
 import type { Bus } from '../../../bus/ports.ts';
 import {
   isNewer,
@@ -113,11 +113,11 @@ export interface AgentPartOptions {
 /** Another machine runs with this node's identity. */
 export class ClonedNode extends Error {}
 
-interface Answering {
+interface RequestHandlers {
   readonly bus: Bus;
   readonly nodeId: string;
   readonly report: Report;
-  readonly handler: Pick<ImageHandler, 'answer'> | undefined;
+  readonly handler: Pick<ImageHandler, 'handle'> | undefined;
   readonly prober: ProbeHandler | undefined;
   readonly volumes: NodeVolumes | undefined;
   readonly storage: StorageHandler;
@@ -125,21 +125,21 @@ interface Answering {
 }
 
 /** Subscribes to the managers' requests that concern neither tasks nor the session. Returns the functions that unsubscribe. */
-const answerManagers = (
-  { bus, nodeId, report, handler, prober, volumes, storage, agent }: Answering,
+const serveManagers = (
+  { bus, nodeId, report, handler, prober, volumes, storage, agent }: RequestHandlers,
   scope: AbortSignal,
 ): readonly ((() => void) | undefined)[] => [
   // Without a subscriber, the manager's request fails at once.
   handler &&
     bus.subscribe(subjects.node(nodeId, 'image'), (message) =>
-      background(handler.answer(message), report, 'image_not_offered'),
+      background(handler.handle(message), report, 'image_not_offered'),
     ),
   prober &&
     bus.subscribe(subjects.node(nodeId, 'probe'), (message) =>
-      background(prober.answer(message), report, 'address_not_checked'),
+      background(prober.handle(message), report, 'address_not_checked'),
     ),
   bus.subscribe(subjects.node(nodeId, 'storage'), (message) =>
-    background(storage.answer(message), report, 'storage_not_answered'),
+    background(storage.handle(message), report, 'storage_not_answered'),
   ),
   bus.subscribe(subjects.node(nodeId, 'volume'), (message) =>
     background(unmountVolume({ volumes, agent }, message, scope), report, 'volume_not_unmounted'),
@@ -150,9 +150,9 @@ const answerManagers = (
 function shareImages(
   images: NodeImages,
   prefetcher: Prefetcher,
-  { bus, nodeId }: Pick<Answering, 'bus' | 'nodeId'>,
+  { bus, nodeId }: Pick<RequestHandlers, 'bus' | 'nodeId'>,
   scope: AbortSignal,
-): Pick<Answering, 'handler'> & Pick<AgentOptions, 'imageParts'> {
+): Pick<RequestHandlers, 'handler'> & Pick<AgentOptions, 'imageParts'> {
   const notify = (): boolean => {
     bus.publish(subjects.agent(nodeId, 'image'), imagesNotice);
     return bus.isConnected();
@@ -164,9 +164,9 @@ function shareImages(
     'image-server': asyncChild((own) => images.serve(own)),
     'image-watcher': asyncChild((own) => images.watch(changed, own)),
   };
-  const answer: ImageHandler['answer'] = (message) =>
-    (prefetchAskFrom(message.body) ? prefetcher : handler).answer(message);
-  return { handler: { answer }, imageParts };
+  const handle: ImageHandler['handle'] = (message) =>
+    (prefetchRequestFrom(message.body) ? prefetcher : handler).handle(message);
+  return { handler: { handle }, imageParts };
 }
 
 function storageHandlerOf(
@@ -237,7 +237,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
       applyNotice(options, notice, bus);
       agent.setMembership(notice);
     }),
-    ...answerManagers({ bus, nodeId, report, handler, prober, volumes, storage, agent }, scope),
+    ...serveManagers({ bus, nodeId, report, handler, prober, volumes, storage, agent }, scope),
     // the node's description contains its certificate and its roots; a rotation waits for it
     files.onCertificates(() => agent.refresh()),
   ];
@@ -321,8 +321,8 @@ export function applyNotice(
     bus.setServers(serversOf(ports, identity()));
   }
   files.writeRoots(notice.roots);
-  const isOther = notice.role !== files.certifiedRole();
-  if (isOther || (notice.renew && !isOf(notice.issuer, files.tls())))
+  const hasOtherRole = notice.role !== files.certifiedRole();
+  if (hasOtherRole || (notice.renew && !isIssuerOf(notice.issuer, files.tls())))
     runtime.registry.send(renewalAddress, { type: 'renew' });
 }
 
@@ -335,7 +335,7 @@ function serversOf(
   return isPlaced ? [ownServer(identity)] : files.managers().map(({ bus }) => bus);
 }
 
-const isOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean =>
+const isIssuerOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean =>
   issuer?.subject === held.issuerSubject && issuer.publicKey === held.issuerPublicKey;
 
 /** Returns the engine's description, extended by what only the node knows, such as its address and its certificate. */

@@ -1,6 +1,6 @@
 import type { Checkpoint, LogGroup } from '../../../bus/ports.ts';
 import { routePeers } from '../../../domain/managers/membership/form.ts';
-import { lacksCopy } from '../../../domain/managers/membership/plan.ts';
+import { missingReplicaReason } from '../../../domain/managers/membership/plan.ts';
 import type { LogForm } from '../../../domain/model/objects.ts';
 import { pollMs, within } from '../../../lib/async.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';
@@ -27,7 +27,7 @@ export async function untilCopied(
 ): Promise<void> {
   for (const began = clock.now(); ;) {
     const why = await group.survey().then(
-      (survey) => lacksCopy(survey, nodeId),
+      (survey) => missingReplicaReason(survey, nodeId),
       () => 'the state log servers are not responding',
     );
     scope.throwIfAborted();
@@ -42,7 +42,7 @@ export async function untilCopied(
  * How often a manager checks that its server is in the group, and how long it must have been missing, ms. A leader of the
  * servers that has lost the others, and may not have received this one's messages, gives up within half of that time.
  */
-const forgottenMs = { look: 5_000, lookAsMember: 15_000, whole: 20_000 } as const;
+const forgottenMs = { check: 5_000, checkAsMember: 15_000, whole: 20_000 } as const;
 
 /**
  * Resolves when the log's servers have continued without this manager's server for long, although it runs and receives their
@@ -60,7 +60,7 @@ export async function untilForgotten(
     scope.throwIfAborted();
     since = isMember === false ? (since ?? clock.now()) : undefined;
     if (since !== undefined && clock.now() - since >= forgottenMs.whole) return;
-    await pause(clock, isMember ? forgottenMs.lookAsMember : forgottenMs.look, scope);
+    await pause(clock, isMember ? forgottenMs.checkAsMember : forgottenMs.check, scope);
     scope.throwIfAborted();
   }
 }
@@ -73,7 +73,7 @@ const joinersMs = { every: 250, lost: 1_500 } as const;
  * does. Resolves with false when `isOver`, or when the scope ends.
  */
 export async function areJoinersLost(
-  { answers }: Pick<LogGroup, 'answers'>,
+  { isListening }: Pick<LogGroup, 'isListening'>,
   routes: () => readonly string[],
   isOver: () => boolean,
   clock: Clock,
@@ -81,9 +81,9 @@ export async function areJoinersLost(
 ): Promise<boolean> {
   let reachedAt = clock.now();
   while (!scope.aborted && !isOver()) {
-    const askedAt = clock.now();
-    const found = await Promise.all(routes().map((route) => answers(route)));
-    if (found.includes(true)) reachedAt = askedAt;
+    const probedAt = clock.now();
+    const found = await Promise.all(routes().map((route) => isListening(route)));
+    if (found.includes(true)) reachedAt = probedAt;
     else if (clock.now() - reachedAt >= joinersMs.lost) return !scope.aborted && !isOver();
     await pause(clock, joinersMs.every, scope);
   }
@@ -98,7 +98,7 @@ export interface LogServers extends Pick<ManagerLinks, 'ready' | 'create'> {
   /** Resolves when the log has an up-to-date copy on this manager's server. */
   copied(scope: AbortSignal): Promise<void>;
   /** Returns a signal that is aborted when a generation that has not begun must be abandoned. */
-  foundingPatience(): AbortSignal;
+  foundingDeadline(): AbortSignal;
 }
 
 export interface GenerationHandoverOptions {
@@ -150,7 +150,7 @@ export class GenerationHandover {
    */
   async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
     const { servers, clock, report } = this.#options;
-    const limit = firstToEnd([scope, servers.foundingPatience()]);
+    const limit = firstToEnd([scope, servers.foundingDeadline()]);
     while (!limit.aborted)
       try {
         await within(limit, servers.ready(limit));

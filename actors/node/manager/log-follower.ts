@@ -31,7 +31,10 @@ export function otherManagers(
 }
 
 /** The parts of this node's manager that `LogFollower` uses. */
-type Follower = Pick<OwnManager, 'membership' | 'moveTo' | 'applyLock' | 'renew' | 'told'> & {
+type Follower = Pick<
+  OwnManager,
+  'membership' | 'moveTo' | 'applyLock' | 'renew' | 'announcement'
+> & {
   readonly ports: Pick<ManagerPorts, 'client' | 'clock'> & {
     readonly files: Pick<
       ManagerFiles,
@@ -53,7 +56,7 @@ export class LogFollower {
   readonly #own: Follower;
   readonly #report: Report;
   /** The earliest time at which another refusal is verified, on the clock. */
-  #believeFrom = Number.NEGATIVE_INFINITY;
+  #nextVerifyAt = Number.NEGATIVE_INFINITY;
 
   constructor(own: Follower, report: Report) {
     this.#own = own;
@@ -125,7 +128,7 @@ export class LogFollower {
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
     for (let known = 0; !scope.aborted;) {
-      if (this.#isAmiss(manager))
+      if (this.#suspectsProblem(manager))
         for (const found of await this.#offers(scope)) {
           const { offer } = found;
           const { nodeId, generation } = this.#own.membership;
@@ -144,7 +147,7 @@ export class LogFollower {
     }
   }
 
-  #isAmiss(manager: Pick<Manager, 'view' | 'leaderId'>): boolean {
+  #suspectsProblem(manager: Pick<Manager, 'view' | 'leaderId'>): boolean {
     const own = this.#own;
     const { files } = own.ports;
     const view = manager.view();
@@ -200,12 +203,14 @@ export class LogFollower {
   async #enroll({ addr, offer }: Found, scope: AbortSignal): Promise<boolean> {
     const own = this.#own;
     const { files, client } = own.ports;
-    const { told } = own;
+    const { announcement } = own;
     const known = offer.peers.find(({ nodeId }) => nodeId === own.membership.nodeId);
     const isKnown =
-      known?.addr === told.addr && known.bus === told.bus && known.route === told.route;
+      known?.addr === announcement.addr &&
+      known.bus === announcement.bus &&
+      known.route === announcement.route;
     if (isKnown && known.pins.includes(files.pin())) return true;
-    return client.enroll(addr, told, scope).then(
+    return client.enroll(addr, announcement, scope).then(
       () => {
         this.#report('manager_enrolled', { through: addr });
         return true;
@@ -237,8 +242,8 @@ export class LogFollower {
   /** Verifies another manager's refusal by requesting a new certificate, at a limited rate. Only the certificate can confirm it. */
   #verify(refusedBy: string): void {
     const now = this.#own.ports.clock.now();
-    if (now < this.#believeFrom) return;
-    this.#believeFrom = now + pauseMs.refused;
+    if (now < this.#nextVerifyAt) return;
+    this.#nextVerifyAt = now + pauseMs.refused;
     this.#own.renew(refusedBy);
   }
 }

@@ -1,4 +1,8 @@
-import { type RoutePeer, routePeers, upcoming } from '../../../domain/managers/membership/form.ts';
+import {
+  type RoutePeer,
+  routePeers,
+  clusteredGeneration,
+} from '../../../domain/managers/membership/form.ts';
 import type { LogForm } from '../../../domain/model/objects.ts';
 import type { View } from '../../../domain/store/view.ts';
 
@@ -16,7 +20,7 @@ export interface LogMembership {
 }
 
 /** Reports whether a new membership requires another server or another copy of the log. */
-export const isElsewhere = (from: LogMembership, to: LogMembership): boolean =>
+export const requiresRestart = (from: LogMembership, to: LogMembership): boolean =>
   to.generation !== from.generation ||
   to.form !== from.form ||
   (to.joining === true && from.joining === undefined);
@@ -49,7 +53,7 @@ export function lockOf(view: View): KeyLock {
 
 /** Returns the offer for other managers. `current` is the generation of the manager whose state `view` is. */
 export function logOffer(view: View, current: number): LogOffer {
-  const { generation, form } = upcoming(view);
+  const { generation, form } = clusteredGeneration(view);
   return {
     generation,
     form,

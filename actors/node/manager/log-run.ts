@@ -1,5 +1,5 @@
 import { JournalError } from '../../../bus/ports.ts';
-import { levelOf, requireLevel, tooLow } from '../../../domain/store/format/levels.ts';
+import { levelOf, requireLevel, levelTooLowError } from '../../../domain/store/format/levels.ts';
 import { isVoter } from '../../../domain/managers/membership/form.ts';
 import { aborted, timeoutOn } from '../../../lib/clock.ts';
 import { background, type Report } from '../../../lib/report.ts';
@@ -19,7 +19,7 @@ import type { OwnManager } from './own-manager.ts';
 import type { ManagerLinks } from './ports.ts';
 
 /** A founder gives up a generation of several managers that has not begun by then, ms. */
-const foundingPatienceMs = 30_000;
+const foundingTimeoutMs = 30_000;
 const aloneToDo =
   'restore the store, or recover from the journal: docker swarm init --force-new-cluster';
 
@@ -117,12 +117,12 @@ export class LogRun {
       case 'stranded':
         return send(event);
       case 'contradicted':
-        return this.#standAside(event.why);
+        return this.#onDivergence(event.why);
       case 'begun':
         return this.#handover?.begun();
       case 'kept':
         for (const [id, upTo] of Object.entries(event.kept))
-          if (id !== identity.nodeId) seen.noteKept(id, identity.generation, upTo);
+          if (id !== identity.nodeId) seen.notePersisted(id, identity.generation, upTo);
     }
   }
 
@@ -147,8 +147,8 @@ export class LogRun {
           // The cluster depends on this manager once it is a voter, so nothing else of its join may be pending by then.
           await own.untilSession();
         },
-        foundingPatience: () =>
-          firstToEnd([timeoutOn(clock, foundingPatienceMs), this.#joinersLost.signal]),
+        foundingDeadline: () =>
+          firstToEnd([timeoutOn(clock, foundingTimeoutMs), this.#joinersLost.signal]),
       },
       others: this.#follower,
       clock,
@@ -166,7 +166,7 @@ export class LogRun {
     manager.watch((applied) => {
       for (const { kind, after } of applied)
         if (kind === 'cluster' && levelOf(after) > ports.featureLevel)
-          this.#crash(tooLow(levelOf(after), ports.featureLevel));
+          this.#crash(levelTooLowError(levelOf(after), ports.featureLevel));
     });
     if (identity.form === 'several')
       background(this.#awaitForgotten(links, scope), this.#report, 'log_server_not_watched');
@@ -237,11 +237,11 @@ export class LogRun {
       nodeId !== identity.nodeId;
     const routes = (): readonly string[] =>
       ports.files.peers().flatMap((peer) => (isOther(peer) ? [peer.route] : []));
-    const doOthersCount = (): boolean =>
+    const hasOtherVoters = (): boolean =>
       [...(this.#manager?.view().managers() ?? [])].some(
         (node) => isVoter(node) && isOther({ nodeId: node.id }),
       );
-    if (!(await areJoinersLost(group, routes, doOthersCount, ports.clock, scope))) return;
+    if (!(await areJoinersLost(group, routes, hasOtherVoters, ports.clock, scope))) return;
     this.#report('joiners_lost', { generation: identity.generation });
     this.#joinersLost.abort();
     if (this.#isStarted) this.#manager?.retreat();
@@ -258,7 +258,7 @@ export class LogRun {
   }
 
   /** Handles a divergence from the log. Other managers continue without this one until an operator decides. A single one keeps checking. */
-  #standAside(why: string): void {
+  #onDivergence(why: string): void {
     const { identity, starts, emit } = this.#own;
     if (identity.form !== 'several') {
       const text = `the journal has diverged from the state log: ${why}; ${aloneToDo}`;

@@ -1,4 +1,4 @@
-import type { StartAnswer, StartTold } from '../../../bus/bodies.ts';
+import type { StartCheckResponse, StartCheckRequest } from '../../../bus/bodies.ts';
 import type {
   Bus,
   Checkpoint,
@@ -8,9 +8,9 @@ import type {
   StateLog,
 } from '../../../bus/ports.ts';
 import type { ManagerAddress } from '../../../domain/managers/ca/membership.ts';
-import type { DiskSpace } from '../../../domain/common/disk-room.ts';
+import type { DiskSpace } from '../../../domain/common/disk-space.ts';
 import type { RoutePeer } from '../../../domain/managers/membership/form.ts';
-import type { ManagerTold } from '../../../domain/model/objects.ts';
+import type { ManagerReport } from '../../../domain/model/objects.ts';
 import type { Registry } from '../../../supervisors/registry.ts';
 import type { Report } from '../../../lib/report.ts';
 import type { Runtime } from '../../../lib/runtime.ts';
@@ -55,15 +55,19 @@ export interface ManagerFiles {
   /** Removes the server's copy of a generation's log: the others see the next server as a new one. */
   forgetStore(generation: number): void;
   /** Archives a generation's journal, and its store if `isWhole`. Returns the archive's location. Throws if there are too many archives. */
-  setAside(generation: number, isWhole: boolean): string;
+  archive(generation: number, isWhole: boolean): string;
 }
 
 /** A client for other managers' join listeners. Promises reject with the other's `Fault`, or with `Unavailable` without a response. */
 export interface ManagerClient {
   offer(addr: string, scope: AbortSignal): Promise<LogOffer>;
-  enroll(addr: string, told: ManagerTold, scope: AbortSignal): Promise<void>;
+  enroll(addr: string, announcement: ManagerReport, scope: AbortSignal): Promise<void>;
   checkpoint(addr: string, generation: number, scope: AbortSignal): Promise<Checkpoint>;
-  tellStart(addr: string, told: StartTold, scope: AbortSignal): Promise<StartAnswer>;
+  announceStart(
+    addr: string,
+    announcement: StartCheckRequest,
+    scope: AbortSignal,
+  ): Promise<StartCheckResponse>;
 }
 
 export interface OwnServer {
@@ -97,9 +101,12 @@ export interface JoinHandler {
   root(): string;
   readonly certificates: Pick<CertificateIssuer, 'admit' | 'renew' | 'rejoin'>;
   /** Handles another manager's announcement that its server is about to start. Works without a running manager. */
-  hearStart(certificate: Uint8Array, told: StartTold): Promise<StartAnswer>;
+  handleStart(
+    certificate: Uint8Array,
+    announcement: StartCheckRequest,
+  ): Promise<StartCheckResponse>;
   offer(certificate: Uint8Array): LogOffer;
-  enroll(certificate: Uint8Array, told: ManagerTold): Promise<void>;
+  enroll(certificate: Uint8Array, announcement: ManagerReport): Promise<void>;
   checkpoint(certificate: Uint8Array, generation: number): Checkpoint;
 }
 
@@ -121,7 +128,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
   readonly files: ManagerFiles;
   readonly client: ManagerClient;
   /** Renews an expired certificate with the manager's own keys. Called before anything runs that others identify by that certificate. */
-  mendCertificate(identity: NodeIdentity, report: Report): Promise<void>;
+  renewExpiredCertificate(identity: NodeIdentity, report: Report): Promise<void>;
   /**
    * Starts nats-server. Rejects if it cannot start.
    * @param onReload called when the server may close connections of nodes on purpose
@@ -144,7 +151,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     report: Report,
   ): Promise<{ close(): Promise<void> }>;
   /** Returns the addresses and the feature level that this manager announces to the others. */
-  told(identity: NodeIdentity): ManagerTold;
+  announcement(identity: NodeIdentity): ManagerReport;
   /** Returns the ports that only the leader needs. */
   leading(
     report: Report,
@@ -159,7 +166,7 @@ export interface ManagerPorts extends Omit<Runtime, 'report'> {
     | 'siteCertificates'
     | 'recoveryStore'
     | 'sendAlert'
-    | 'ownFigures'
+    | 'ownMetrics'
     | 'networkDrivers'
     | 'volumeControllers'
   >;

@@ -20,12 +20,12 @@ export type MembershipChange =
 const ownKinds: ReadonlySet<MembershipChange['kind']> = new Set(['role', 'move']);
 
 /** Reports whether one more change may wait. The node's own changes are counted separately, so that clients cannot block them. */
-export function hasRoomFor(
+export function hasCapacityFor(
   change: MembershipChange,
   waiting: readonly { readonly change: MembershipChange }[],
 ): boolean {
   const isOwn = ownKinds.has(change.kind);
-  const alike = waiting.filter((asked) => ownKinds.has(asked.change.kind) === isOwn);
+  const alike = waiting.filter((queued) => ownKinds.has(queued.change.kind) === isOwn);
   return alike.length < limits.membershipChangesWaitingMax;
 }
 

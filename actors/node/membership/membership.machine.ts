@@ -6,7 +6,7 @@ import {
   type Course,
   courseOf,
   courses,
-  hasRoomFor,
+  hasCapacityFor,
   type MembershipChange,
   type MembershipFacts,
   type MembershipSteps,
@@ -47,7 +47,7 @@ interface Context {
 }
 
 /** Time that a client waits for a join, ms, as with Docker's daemon; the join continues afterwards. */
-export const joinPatienceMs = 20_000;
+export const joinTimeoutMs = 20_000;
 
 const outside: MembershipFacts = {
   identity: undefined,
@@ -97,7 +97,7 @@ const membership = setup({
   guards: {
     isOutside: ({ context }) => context.facts.identity === undefined,
     isLocked: ({ context }) => context.facts.isLocked,
-    hasRoom: ({ context }, { change }: RequestedChange) => hasRoomFor(change, context.waiting),
+    hasRoom: ({ context }, { change }: RequestedChange) => hasCapacityFor(change, context.waiting),
     isAwaited: ({ context }) => context.current !== undefined,
     leadsTo: ({ context }, course: Course) => nextCourse(context, false) === course,
     hasWaiting: ({ context }) => context.waiting.length > 0,
@@ -105,7 +105,7 @@ const membership = setup({
     leavesJoin: ({ context }) =>
       context.facts.identity === undefined && nextCourse(context, true) === 'leaving',
   },
-  delays: { joinPatience: joinPatienceMs },
+  delays: { joinPatience: joinTimeoutMs },
 });
 
 /** Returns the transition that reports and drops the next change, because it has nothing to do or is refused. */

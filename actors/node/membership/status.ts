@@ -62,7 +62,7 @@ export const hasArrived = (status: NodeStatus): boolean =>
   status.hasSession && (status.isWorker || (status.hasPlace && status.isRunning));
 
 /** Returns what a joining node is waiting for, or '' for nothing. */
-export function arrivalComplaint(
+export function arrivalWarning(
   { waitsFor, isArriving, engine }: NodeStatus,
   isConnected: boolean,
   buses: () => readonly string[],

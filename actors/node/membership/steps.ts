@@ -13,12 +13,12 @@ import type { NodeParts } from '../node-parts.ts';
 import type { Joined, NodePorts } from '../ports.ts';
 import type { MembershipSteps } from './changes.ts';
 import { Joining } from './join/joining.ts';
-import { joinPatienceMs, type MembershipEvent } from './membership.machine.ts';
+import { joinTimeoutMs, type MembershipEvent } from './membership.machine.ts';
 import type { OwnIdentity } from './own-identity.ts';
 import { dockerTexts } from './swarm-texts.ts';
 
 /** How long to wait for a manager that starts; at init this includes the server's start, ms. */
-export const startPatienceMs = 20_000;
+export const startTimeoutMs = 20_000;
 
 /** How long `init` waits for its own agent to register, ms. */
 export const firstSessionMs = 3_000;
@@ -57,12 +57,15 @@ export class NodeSteps implements MembershipSteps {
 
   async init(request: InitRequest): Promise<string> {
     const { ports, parts, own } = this.#options;
-    const { identity, firstObjects } = await ports.entrances.draw(request);
+    const { identity, firstObjects } = await ports.entrances.prepareCluster(request);
     try {
       const failed = new Promise<never>((_, reject) => {
         parts.addManager(identity, reject);
       });
-      const manager = await Promise.race([failed, parts.running.up(() => startPatienceMs)]);
+      const manager = await Promise.race([
+        failed,
+        parts.running.waitUntilSet(() => startTimeoutMs),
+      ]);
       const changes = await firstObjects();
       await Promise.race([failed, manager.propose(() => ({ changes, result: undefined }))]);
     } catch (error) {
@@ -87,11 +90,11 @@ export class NodeSteps implements MembershipSteps {
       throw error;
     });
     own.write(next);
-    entrances.putAside(before.generation);
+    entrances.archiveGeneration(before.generation);
     const fields = { from: before.generation, to: next.generation };
     ports.reportOf('membership')('new_cluster_forced', fields, 'warn');
     parts.add(next);
-    const manager = await parts.running.up(() => startPatienceMs);
+    const manager = await parts.running.waitUntilSet(() => startTimeoutMs);
     await manager.propose((view) => ({
       changes: entrances.forcedChanges(view, next, request),
       result: undefined,
@@ -99,16 +102,16 @@ export class NodeSteps implements MembershipSteps {
     return next.nodeId;
   }
 
-  async join(asked: JoinRequest, scope: AbortSignal): Promise<void> {
+  async join(uncheckedRequest: JoinRequest, scope: AbortSignal): Promise<void> {
     const { clock, entrances } = this.#options.ports;
-    const request = checkedJoin(asked);
+    const request = checkedJoin(uncheckedRequest);
     const addresses = await entrances.addresses(request);
     const joining = new Joining({
       request,
       addresses,
       attempt: entrances.join(request, addresses.advertiseHost),
       clock,
-      patienceMs: joinPatienceMs,
+      clientTimeoutMs: joinTimeoutMs,
       scope,
     });
     this.#joining = joining;
@@ -129,11 +132,11 @@ export class NodeSteps implements MembershipSteps {
     this.#begin({ nodeId, clusterId, ...addresses, ...placeFor(role) });
   }
 
-  async rejoin(asked: JoinRequest): Promise<void> {
+  async rejoin(uncheckedRequest: JoinRequest): Promise<void> {
     const { ports, parts } = this.#options;
-    const request = checkedJoin(asked);
+    const request = checkedJoin(uncheckedRequest);
     const identity = this.#mustIdentity();
-    await ports.entrances.rejoin(identity, request, timeoutOn(ports.clock, joinPatienceMs));
+    await ports.entrances.rejoin(identity, request, timeoutOn(ports.clock, joinTimeoutMs));
     await parts.remove();
     parts.addAgent(identity);
   }
@@ -147,7 +150,7 @@ export class NodeSteps implements MembershipSteps {
     this.resume(this.#mustIdentity());
   }
   async comeUp(): Promise<void> {
-    await this.#options.parts.running.up(() => startPatienceMs);
+    await this.#options.parts.running.waitUntilSet(() => startTimeoutMs);
   }
   async refuseUnlock(): Promise<void> {
     await this.#options.awaitManager();

@@ -12,7 +12,7 @@ import { Store } from '../../../domain/store/store.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { Picture } from '../picture.ts';
 import type { PastState } from '../rows.ts';
-import { troubleRow } from '../troubles.ts';
+import { problemRow } from '../problems.ts';
 import { type Histories, type History, noHistory } from './history.ts';
 import { nodeAt } from './node.ts';
 import { reconfiguredAt, serviceAt } from './service.ts';
@@ -54,14 +54,14 @@ export async function stateAt(
   const isKnown = (problem: Problem): boolean =>
     reconstructed.has(problem.kind) && !isOfJob(problem);
   await rest();
-  const troubles = [
+  const problemRows = [
     ...problems({ view }, at).filter(isKnown),
     ...lasting.filter((problem) => !isKnown(problem)),
   ]
     .filter(({ severity }) => severity !== 'notice')
     // reasons and advice depend on settings and errors that events do not have
-    .map((problem) => troubleRow({ ...problem, why: '', next: '' }, picture.numbers));
-  return { ...picture.whole, at, troubles };
+    .map((problem) => problemRow({ ...problem, why: '', next: '' }, picture.numbers));
+  return { ...picture.whole, at, troubles: problemRows };
 }
 
 async function viewAt(

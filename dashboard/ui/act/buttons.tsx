@@ -1,12 +1,12 @@
 import { useSignal } from '@preact/signals';
-import type { PageNode, ServiceDetails, PageService, TroubleRow } from '../../model/protocol.ts';
+import type { PageNode, ServiceDetails, PageService, ProblemRow } from '../../model/protocol.ts';
 import { isJob } from '../../model/tally.ts';
 import { findings } from '../model.ts';
-import { ActionDialog, type Wanted } from './dialog.tsx';
+import { ActionDialog, type ChosenAction } from './dialog.tsx';
 import { rollbackTitle } from './steps.ts';
 
 /** Returns the rollback of the stack's release if a problem advises it. */
-function releaseRollback(stack: string | undefined): readonly Wanted[] {
+function releaseRollback(stack: string | undefined): readonly ChosenAction[] {
   const isAdvised = findings.value.some(
     (one) => one.remedy === 'release-rollback' && one.stack === stack,
   );
@@ -23,15 +23,15 @@ export function StackActions({ stack }: { readonly stack: string }) {
 export function ServiceActions(props: {
   readonly service: PageService;
   readonly details: ServiceDetails | undefined;
-  readonly troubles: readonly TroubleRow[];
+  readonly problems: readonly ProblemRow[];
 }) {
-  const { service, details, troubles } = props;
+  const { service, details, problems } = props;
   const ofRelease = releaseRollback(service.stack);
-  const advisesOwnRollback = troubles.some(({ remedy }) => remedy === 'service-rollback');
+  const advisesOwnRollback = problems.some(({ remedy }) => remedy === 'service-rollback');
   const main = advisesOwnRollback ? 'rollback' : ofRelease[0]?.do;
   const { id } = service;
   const back = details?.rollback && rollbackTitle(details.rollback, details.image);
-  const actions: readonly Wanted[] = [
+  const actions: readonly ChosenAction[] = [
     ...ofRelease,
     ...(service.mode === 'replicated' ? [{ do: 'scale', service, title: 'Scale' } as const] : []),
     { do: 'image', service, title: 'Change image' },
@@ -42,7 +42,7 @@ export function ServiceActions(props: {
 }
 
 export function NodeActions({ node }: { readonly node: PageNode }) {
-  const actions: readonly Wanted[] = [
+  const actions: readonly ChosenAction[] = [
     ...(node.availability === undefined
       ? []
       : [{ do: 'activate', node, title: 'Activate' } as const]),
@@ -54,10 +54,10 @@ export function NodeActions({ node }: { readonly node: PageNode }) {
 }
 
 function Buttons(props: {
-  readonly actions: readonly Wanted[];
+  readonly actions: readonly ChosenAction[];
   readonly main: string | undefined;
 }) {
-  const open = useSignal<Wanted | undefined>(undefined);
+  const open = useSignal<ChosenAction | undefined>(undefined);
   return (
     <div class="acts">
       {props.actions.map((action) => (

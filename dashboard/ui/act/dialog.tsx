@@ -9,7 +9,7 @@ import { shortName } from '../../model/tally.ts';
 import { buttonOf, stepsOf } from './steps.ts';
 
 /** The action that the user has chosen, with its target and the title of its button. */
-export type Wanted = { readonly title: string } & (
+export type ChosenAction = { readonly title: string } & (
   | { readonly do: 'scale' | 'image' | 'rollback' | 'restart'; readonly service: PageService }
   | { readonly do: 'drain' | 'pause' | 'activate'; readonly node: PageNode }
   | { readonly do: 'release-rollback'; readonly stack: string }
@@ -24,7 +24,7 @@ const hints = {
 } as const;
 
 /** Builds the request for an action, or returns undefined while the dialog's field is empty or invalid. */
-function actionOf(wanted: Wanted, field: string): Action | undefined {
+function actionOf(wanted: ChosenAction, field: string): Action | undefined {
   if (wanted.do === 'rebalance') return { do: 'rebalance' };
   if ('stack' in wanted) return { do: wanted.do, stack: wanted.stack };
   if ('node' in wanted) return { do: wanted.do, node: wanted.node.id };
@@ -36,7 +36,7 @@ function actionOf(wanted: Wanted, field: string): Action | undefined {
   return { do: wanted.do, service };
 }
 
-const firstField = (wanted: Wanted): string =>
+const firstField = (wanted: ChosenAction): string =>
   wanted.do === 'scale'
     ? String(wanted.service.wanted)
     : wanted.do === 'image'
@@ -59,14 +59,14 @@ function usePreview(action: Action | undefined, close: () => void) {
   useEffect(() => {
     const scope = new AbortController();
     error.value = '';
-    const ask = (): void => {
+    const loadPreview = (): void => {
       show(scope.signal).catch((reason: unknown) => {
         if (scope.signal.aborted) return;
         last.value = undefined;
         error.value = errorText(reason);
       });
     };
-    const timer = setTimeout(ask, last.peek() ? PAUSE_MS : 0);
+    const timer = setTimeout(loadPreview, last.peek() ? PAUSE_MS : 0);
     return () => {
       clearTimeout(timer);
       scope.abort();
@@ -96,18 +96,21 @@ function usePreview(action: Action | undefined, close: () => void) {
   return { preview, error: error.value, isBusy: isBusy.value, carryOut };
 }
 
-function nameOf(wanted: Wanted): string {
+function nameOf(wanted: ChosenAction): string {
   if ('service' in wanted) return shortName(wanted.service);
   if ('node' in wanted) return wanted.node.name;
   return 'stack' in wanted ? wanted.stack : '';
 }
 
 /** Renders an action's dialog: the preview, the equivalent command and, with `--write`, the button that runs the action. */
-export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose: () => void }) {
+export function ActionDialog(props: {
+  readonly wanted: ChosenAction;
+  readonly onClose: () => void;
+}) {
   const { wanted, onClose } = props;
   const dialog = useModal();
   const field = useSignal(firstField(wanted));
-  const wasEarly = useSignal(false);
+  const pressedEnterBeforePreview = useSignal(false);
   const action = actionOf(wanted, field.value);
   const close = (): void => dialog.current?.close();
   const { preview, error, isBusy, carryOut } = usePreview(action, close);
@@ -117,7 +120,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
     if (event.key !== 'Enter' || event.isComposing) return;
     // otherwise the same key would press the button that gets the focus back
     event.preventDefault();
-    wasEarly.value = mayWrite && !preview;
+    pressedEnterBeforePreview.value = mayWrite && !preview;
     if (mayWrite) carryOut();
   };
   return (
@@ -139,7 +142,7 @@ export function ActionDialog(props: { readonly wanted: Wanted; readonly onClose:
       )}
       {preview && <Steps preview={preview} />}
       {!preview && message === '' && <p class="quiet">Loading the preview…</p>}
-      {preview && wasEarly.value && (
+      {preview && pressedEnterBeforePreview.value && (
         <p role="status">Nothing has changed yet. Press Enter again.</p>
       )}
       {message !== '' && (

@@ -73,16 +73,16 @@ export function capacityOf(rows: readonly RowSize[]): number {
 /** Places the cells of a row: `perLine` cells of normal size, or more and narrower ones. */
 function fill(
   row: RowSize,
-  room: Rect,
+  area: Rect,
   { perLine, lines, size }: { perLine: number; lines: number; size: Size },
 ): PlacedRow {
   const line = Math.max(perLine, Math.ceil(row.count / lines));
   const stepX = line === perLine ? size.stepX : (perLine * size.stepX) / line;
   const squeeze = stepX / size.stepX;
   return {
-    ...room,
-    cellsX: room.x + size.left,
-    cellsY: room.y + size.top,
+    ...area,
+    cellsX: area.x + size.left,
+    cellsY: area.y + size.top,
     perLine: line,
     stepX,
     stepY: size.stepY,
@@ -109,14 +109,14 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
   for (const tall of [84, 44]) {
     const used = rows.length * (head + 12) + all * tall;
     if (used > height) continue;
-    const air = Math.min(28, (height - used) / rows.length);
+    const spacing = Math.min(28, (height - used) / rows.length);
     const stepX = Math.min(150, width / perLine);
     let y = 0;
     const placed = rows.map((row, i) => {
-      const room = { x: 0, y, width, height: head + (lines[i] ?? 1) * tall + 12 + air };
-      y += room.height;
+      const area = { x: 0, y, width, height: head + (lines[i] ?? 1) * tall + 12 + spacing };
+      y += area.height;
       const size = { left: 0, top: head, stepX, stepY: tall, width: stepX - 6, height: tall - 6 };
-      return fill(row, room, { perLine, lines: lines[i] ?? 1, size });
+      return fill(row, area, { perLine, lines: lines[i] ?? 1, size });
     });
     return { level: 'boxes', rows: placed, names: 0, bars: 0, heads: [] };
   }
@@ -134,11 +134,11 @@ function lines(
   const bars = by === 'node' && width > 560 ? 190 : 0;
   const names = bars > 0 ? 124 : by === 'node' ? 84 : 116;
   const perLine = capacityOf(rows);
-  const room = (width - names - bars) / perLine;
+  const widthPerCell = (width - names - bars) / perLine;
   const high = Math.min(16, Math.floor(pitch) - 5);
-  if (pitch < 15 || Math.min(room - gapOf(high), high) < 7) return undefined;
+  if (pitch < 15 || Math.min(widthPerCell - gapOf(high), high) < 7) return undefined;
   // wider cells are easier to click
-  const wide = Math.min(high * 1.75, room - gapOf(high));
+  const wide = Math.min(high * 1.75, widthPerCell - gapOf(high));
   const size: Size = {
     left: names + bars,
     top: (pitch - high) / 2,
@@ -155,13 +155,13 @@ function lines(
 
 interface Columns {
   readonly count: number;
-  readonly long: number;
+  readonly rowsPerColumn: number;
   readonly perLine: number;
   readonly lines: number;
   readonly names: number;
   readonly size: number;
   /** The layout with the highest value is chosen. */
-  readonly worth: number;
+  readonly score: number;
 }
 
 /** Returns the split into columns and lines that gives the largest cells. */
@@ -173,11 +173,12 @@ function bestColumns(
   let best: Columns | undefined;
   const all = groups.reduce((sum, count) => sum + count, 0);
   for (let columns = groups.length; columns <= Math.min(60, all); columns += 1) {
-    let long = Math.ceil(all / columns);
-    const needed = (): number => groups.reduce((sum, count) => sum + Math.ceil(count / long), 0);
-    while (needed() > columns) long += 1;
+    let rowsPerColumn = Math.ceil(all / columns);
+    const needed = (): number =>
+      groups.reduce((sum, count) => sum + Math.ceil(count / rowsPerColumn), 0);
+    while (needed() > columns) rowsPerColumn += 1;
     const count = needed();
-    const pitch = height / long;
+    const pitch = height / rowsPerColumn;
     for (const names of pitch >= 12 ? [84, 0] : [0])
       for (let rowLines = 1; rowLines <= 6; rowLines += 1) {
         const perLine = Math.ceil(perRow / rowLines);
@@ -187,9 +188,9 @@ function bestColumns(
         const size = step - gapOf(step);
         if (names > 0 && size < 4) continue;
         // Showing names is worth cells that are a third smaller. Keeping each row on one line is worth cells of half the size.
-        const worth = size * (names > 0 ? 1.5 : 1) * (rowLines > 1 ? 0.5 : 1);
-        if (size > 2 && worth > (best?.worth ?? 0))
-          best = { count, long, perLine, lines: rowLines, names, size, worth };
+        const score = size * (names > 0 ? 1.5 : 1) * (rowLines > 1 ? 0.5 : 1);
+        if (size > 2 && score > (best?.score ?? 0))
+          best = { count, rowsPerColumn, perLine, lines: rowLines, names, size, score };
       }
   }
   return best;
@@ -204,9 +205,9 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
   const counts = [...groups.values()].map((group) => group.length);
   const found = bestColumns(counts, capacityOf(rows), { width, height: height - head });
   if (!found) return undefined;
-  const { count, long, perLine, lines: rowLines, names } = found;
+  const { count, rowsPerColumn, perLine, lines: rowLines, names } = found;
   const wide = width / count;
-  const pitch = Math.min((height - head) / long, names > 0 ? 27 * rowLines : 40);
+  const pitch = Math.min((height - head) / rowsPerColumn, names > 0 ? 27 * rowLines : 40);
   const stepY = (pitch - (pitch > 8 ? 2 : 1)) / rowLines;
   const gap = gapOf(found.size);
   const high = Math.min(stepY - gap, names > 0 ? 16 : 24);
@@ -225,11 +226,11 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
   for (const [text, members] of groups) {
     if (isGrouped) heads.push({ text, x: column * wide });
     members.forEach((row, i) => {
-      const x = (column + Math.floor(i / long)) * wide;
-      const room = { x, y: head + (i % long) * pitch, width: wide - 8, height: pitch };
-      placed[row] = fill(rows[row] ?? noRow, room, { perLine, lines: rowLines, size });
+      const x = (column + Math.floor(i / rowsPerColumn)) * wide;
+      const area = { x, y: head + (i % rowsPerColumn) * pitch, width: wide - 8, height: pitch };
+      placed[row] = fill(rows[row] ?? noRow, area, { perLine, lines: rowLines, size });
     });
-    column += Math.ceil(members.length / long);
+    column += Math.ceil(members.length / rowsPerColumn);
   }
   return { level: 'columns', rows: placed, names, bars: 0, heads };
 }
@@ -269,13 +270,17 @@ function flowInto(
     }
     const top = rowLines === 1 ? (tall - size) / 2 : 1;
     const each: Size = { left: names, top, stepX: step, stepY: step, width: size, height: size };
-    const room = { x: column * wide, y, width: wide - 8, height: tall };
-    placed.push(fill(row, room, { perLine, lines: rowLines, size: each }));
+    const area = { x: column * wide, y, width: wide - 8, height: tall };
+    placed.push(fill(row, area, { perLine, lines: rowLines, size: each }));
     y += tall;
   }
   // distribute the free space of a single column
-  const air = at.count === 1 && names > 0 ? Math.min(14, (height - y) / rows.length) : 0;
-  return placed.map((row, i) => ({ ...row, y: row.y + i * air, cellsY: row.cellsY + i * air }));
+  const spacing = at.count === 1 && names > 0 ? Math.min(14, (height - y) / rows.length) : 0;
+  return placed.map((row, i) => ({
+    ...row,
+    y: row.y + i * spacing,
+    cellsY: row.cellsY + i * spacing,
+  }));
 }
 
 /** Lays out one square for each row, which shows the worst state of its tasks. It is the fallback if the tasks do not fit. */
@@ -325,9 +330,10 @@ export function layoutOf(
   if (few) return { ...lower(few, band), pending: pendingBand(width, 0, band, 84) };
   const one = lines(rows, width, height - band - title, by);
   const top = one ? band + title : band;
-  const room = height - band;
-  const many = by === 'node' ? columns(rows, width, room) : flow(rows, width, room);
-  const found = lower(one ?? many ?? squares(rows, width, room), top);
+  const availableHeight = height - band;
+  const many =
+    by === 'node' ? columns(rows, width, availableHeight) : flow(rows, width, availableHeight);
+  const found = lower(one ?? many ?? squares(rows, width, availableHeight), top);
   if (by !== 'node') return found;
   const left = one ? one.names + one.bars : 84;
   return { ...found, pending: pendingBand(width, one ? title : 0, band, left) };

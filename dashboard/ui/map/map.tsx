@@ -1,16 +1,26 @@
 import { computed, signal, useSignal, useSignalEffect } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { address, focus, go, history, minute, mutedNodes, notes, now, shown } from '../model.ts';
+import {
+  address,
+  focus,
+  go,
+  history,
+  coarseTime,
+  mutedNodes,
+  notes,
+  now,
+  shown,
+} from '../model.ts';
 import { Sign } from '../sign.tsx';
 import { numberOf } from '../../model/state.ts';
 import { countStates } from '../../model/tally.ts';
 import { signOf } from '../../model/verdict.ts';
-import { figure, many } from '../../model/words.ts';
+import { formatNumber, many } from '../../model/words.ts';
 import type { By } from './layout.ts';
 import { layoutOf } from './layout.ts';
 import { paintMap } from './paint.ts';
 import { fitCanvas, Pen } from './pen.ts';
-import { type Place, placeAt, step, wordsOf } from './place.ts';
+import { type Place, placeAt, step, describePlace } from './place.ts';
 import { reservedOf, rowsOf } from './rows.ts';
 import type { Scene } from './scene.ts';
 
@@ -44,7 +54,7 @@ function sceneOf(cursor: Place | undefined): Scene | undefined {
     layout: layout.value,
     width: size.value.width,
     // only boxes show exact ages
-    now: layout.value.level === 'boxes' ? now.value : minute.value,
+    now: layout.value.level === 'boxes' ? now.value : coarseTime.value,
     focus: focus.value,
     node: node.value,
     cursor,
@@ -97,7 +107,7 @@ function Legend() {
   const state = shown.value;
   const at = place.value;
   if (state && rows.value && at) {
-    const { sign, name, words } = wordsOf(state, rows.value, at, minute.value);
+    const { sign, name, words } = describePlace(state, rows.value, at, coarseTime.value);
     return (
       <p id="legend" aria-live="polite">
         {sign && <Sign kind={sign} />}
@@ -111,7 +121,7 @@ function Legend() {
         count > 0 ? (
           <li key={names[each]}>
             <Sign kind={signOf[each] ?? 'runs'} />
-            {figure(count)} {names[each]}
+            {formatNumber(count)} {names[each]}
           </li>
         ) : null,
       )}

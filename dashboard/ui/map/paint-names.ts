@@ -78,11 +78,11 @@ export function paintBoxHead(
   const mid = at.y + 16;
   const ink = isDown(node) ? 'bad' : 'ink';
   const load = state.load.get(row.key);
-  const hasRoom = width >= 560 && load !== undefined && !isDown(node);
-  const room = width - (hasRoom ? 350 : 0);
+  const showsCharts = width >= 560 && load !== undefined && !isDown(node);
+  const textWidth = width - (showsCharts ? 350 : 0);
   const style = { size: 14, weight: 600, ink } as const;
-  const wide = Math.min(pen.widthOf(row.label, 14, 600), room);
-  pen.text(row.label, 0, mid, { ...style, most: room });
+  const wide = Math.min(pen.widthOf(row.label, 14, 600), textWidth);
+  pen.text(row.label, 0, mid, { ...style, most: textWidth });
   const after = wide + 10;
   const words = [
     isDown(node) && `${node.state}${node.since ? ` ${duration(now - node.since)}` : ''}`,
@@ -91,9 +91,9 @@ export function paintBoxHead(
     node.cpus > 0 && many(node.cpus, 'CPU'),
     node.memory > 0 && bytes(node.memory),
   ].filter(Boolean);
-  const most = room - after;
+  const most = textWidth - after;
   if (most > 30) pen.text(words.join(', '), after, mid, { ink: 'quiet', most });
-  if (!hasRoom) return;
+  if (!showsCharts) return;
   const samples = history.get(row.key) ?? [load];
   const sharesOf = (of: 'cpu' | 'memory'): readonly number[] => samples.map((one) => one[of]);
   paintHour(pen, width - 336, at.y + 4, sharesOf('cpu'), 'CPU');

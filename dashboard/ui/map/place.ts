@@ -66,14 +66,19 @@ const stateWords = [
   'lost with this node',
 ];
 
-interface Said {
+interface PlaceDescription {
   readonly sign?: Sign;
   readonly name: string;
   readonly words: string;
 }
 
 /** Describes a position, for the legend and for screen readers. */
-export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: number): Said {
+export function describePlace(
+  state: State,
+  { rows, by }: MapRows,
+  at: Place,
+  now: number,
+): PlaceDescription {
   const row = rows[at.row];
   if (!row) return { name: '', words: '' };
   const cell = row.cells[at.cell];
@@ -92,7 +97,7 @@ export function wordsOf(state: State, { rows, by }: MapRows, at: Place, now: num
   return { name: row.label, words: words.filter(Boolean).join(', ') };
 }
 
-function ofCell(state: State, cell: number, now: number): Said {
+function ofCell(state: State, cell: number, now: number): PlaceDescription {
   const { cells, services, nodes } = state;
   const of = cells.state[cell] ?? cellState.runs;
   const service = services[cells.service[cell] ?? -1];

@@ -12,7 +12,7 @@ import { tagOf } from '../../model/words.ts';
 export const ONLY = 'service,node,secret,config,task.failed';
 
 /** One line in the list of recent events. */
-export interface Told {
+export interface EventLine {
   readonly at: number;
   readonly words: string;
   /** `client deployer`, or `node ID` and, in `via`, the user of its API; absent for changes by natswarm itself. */
@@ -54,12 +54,12 @@ interface Group {
 /**
  * Turns events into lines, newest first. Services that get the same version share a line, as do a service's failures within ten minutes.
  */
-export function tell(events: readonly PastEvent[], state: State): readonly Told[] {
+export function eventLinesOf(events: readonly PastEvent[], state: State): readonly EventLine[] {
   const nameOf = namesIn(state, events);
-  const told: Told[] = [];
+  const lines: EventLine[] = [];
   const groups = new Map<string, Group>();
   for (const event of events) {
-    const each = tellOne(event, nameOf);
+    const each = eventLineOf(event, nameOf);
     if (!each) continue;
     const tag = event.kind === 'service' ? changedImage(event) : undefined;
     const isFailure = event.kind === 'task';
@@ -69,19 +69,19 @@ export function tell(events: readonly PastEvent[], state: State): readonly Told[
     const group = isFailure || tag !== undefined ? groups.get(key) : undefined;
     const within = isFailure ? SAME_FAILURE_MS : SAME_CHANGE_MS;
     if (!group || group.at - event.at > within) {
-      groups.set(key, { place: told.length, names: new Set([name]), count: 1, at: event.at });
-      told.push(each);
+      groups.set(key, { place: lines.length, names: new Set([name]), count: 1, at: event.at });
+      lines.push(each);
       continue;
     }
     group.names.add(name);
     group.count += 1;
     group.at = event.at;
-    const { view, ...first } = told[group.place] ?? each;
-    told[group.place] = isFailure
+    const { view, ...first } = lines[group.place] ?? each;
+    lines[group.place] = isFailure
       ? { ...first, words: failuresIn(group, nameOf(event)), ...(view && { view }) }
       : { ...first, words: `${listed(group.names)} → ${tag}` };
   }
-  return told;
+  return lines;
 }
 
 function failuresIn({ names, count }: Group, service: string): string {
@@ -103,7 +103,7 @@ const changedImage = ({ action, image, previousImage }: PastEvent): string | und
     ? tagOf(image)
     : undefined;
 
-function tellOne(event: PastEvent, nameOf: Names): Told | undefined {
+function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
   const words =
     { service: ofService, node: ofNode, task: ofTask }[event.kind as 'service'] ?? ofFile;
   const found = words(event, nameOf(event));

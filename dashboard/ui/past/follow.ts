@@ -31,11 +31,11 @@ export function followMoment(): void {
   const moment = computed(() => address.value.at);
   effect(() => {
     const at = moment.value;
-    const canAsk = isLive.value;
+    const canRequest = isLive.value;
     if (past.peek()?.at === at) return undefined;
     past.value = undefined;
     failure.value = '';
-    if (at === undefined || !canAsk) return undefined;
+    if (at === undefined || !canRequest) return undefined;
     const load = async (scope: AbortSignal): Promise<void> => {
       const then = await server.get<PastState>(`past?at=${at}`, scope);
       const state = present.peek();

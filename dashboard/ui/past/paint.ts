@@ -2,7 +2,7 @@
 
 import type { Pen } from '../map/pen.ts';
 import { clock, DAY } from '../../model/words.ts';
-import type { Failures, Outage, Told } from './events.ts';
+import type { Failures, Outage, EventLine } from './events.ts';
 import { shareOf, ticksOf } from './scale.ts';
 
 export const LEFT = 80;
@@ -15,7 +15,7 @@ export interface StripScene {
   readonly now: number;
   /** The shown time; undefined for now. */
   readonly at: number | undefined;
-  readonly changes: readonly Told[];
+  readonly changes: readonly EventLine[];
   readonly failures: readonly Failures[];
   readonly outages: readonly Outage[];
 }

@@ -3,15 +3,15 @@ import { senderText } from '../../model/sender-text.ts';
 import { hrefOf, isPast, nodeName } from '../model.ts';
 import { Sign } from '../sign.tsx';
 import { clock } from '../../model/words.ts';
-import { told } from './strip.tsx';
+import { recentLines } from './strip.tsx';
 
 const SHOWN = 9;
 
 /** Renders the list of recent changes and failures. */
 export function Recent() {
   const isOpen = useSignal(false);
-  if (isPast.value || told.value.length === 0) return null;
-  const lines = told.value.slice(0, isOpen.value ? 200 : SHOWN);
+  if (isPast.value || recentLines.value.length === 0) return null;
+  const lines = recentLines.value.slice(0, isOpen.value ? 200 : SHOWN);
   return (
     <section class="recent">
       <h2>Recent</h2>
@@ -31,7 +31,7 @@ export function Recent() {
           </li>
         ))}
       </ol>
-      {told.value.length > SHOWN && !isOpen.value && (
+      {recentLines.value.length > SHOWN && !isOpen.value && (
         <button type="button" class="link" onClick={() => (isOpen.value = true)}>
           Show more
         </button>

@@ -3,15 +3,17 @@ import { useEffect, useRef } from 'preact/hooks';
 import { fitCanvas, Pen } from '../map/pen.ts';
 import { address, events, go, goNow, now, present } from '../model.ts';
 import { clock, DAY } from '../../model/words.ts';
-import { failuresOf, outagesOf, tell } from './events.ts';
+import { failuresOf, outagesOf, eventLinesOf } from './events.ts';
 import { LEFT, paintStrip, RIGHT } from './paint.ts';
 import { ageAt } from './scale.ts';
 
 const size = signal({ width: 0, height: 0 });
 const tenSeconds = computed(() => Math.floor(now.value / 10_000) * 10_000);
-export const told = computed(() => (present.value ? tell(events.value, present.value) : []));
+export const recentLines = computed(() =>
+  present.value ? eventLinesOf(events.value, present.value) : [],
+);
 const marks = computed(() => ({
-  changes: told.value.filter(({ isBad }) => isBad !== true),
+  changes: recentLines.value.filter(({ isBad }) => isBad !== true),
   failures: failuresOf(events.value),
   outages: outagesOf(events.value, tenSeconds.value - DAY, tenSeconds.value),
 }));

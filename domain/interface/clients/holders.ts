@@ -26,7 +26,7 @@ export function leaseHeldBy(
 }
 
 /** Returns the change that releases a lease. A consumer's lease stays without a holder, to keep its position; others are deleted. */
-export const released = ({ id, consumer }: Lease): Change =>
+export const releaseLease = ({ id, consumer }: Lease): Change =>
   consumer ? patchOf('lease', id, { holder: undefined }) : { op: 'delete', kind: 'lease', id };
 
 /**
@@ -44,7 +44,7 @@ export function planLeases(view: View, now: number, silentMs: (lease: Lease) => 
     const leftMs = lease.holder && lease.holder.leaseMs - silentMs(lease);
     if (isOrphan(lease)) changes.push({ op: 'delete', kind: 'lease', id: lease.id });
     else if (leftMs === undefined) continue;
-    else if (leftMs <= 0) changes.push(released(lease));
+    else if (leftMs <= 0) changes.push(releaseLease(lease));
     else wakeAt = Math.min(wakeAt ?? Number.POSITIVE_INFINITY, now + leftMs);
   }
   return { changes, ...(wakeAt !== undefined && { wakeAt }) };

@@ -15,13 +15,13 @@ import { invalid } from '../../spec/faults.ts';
 import type { Change } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 import { ownerOf, sendersOf } from '../../orchestration/sessions/client-identity.ts';
-import { checkRights, holdsRight, rootRightsIn } from './rights.ts';
+import { checkPermissions, holdsPermission, rootPermissionsIn } from './permissions.ts';
 
 /** Validates the label that makes a service a bus client. No other client may have its name, because actors are addressed by that. */
 export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): void {
   const allow = permissionsIn(Labels);
   if (allow === undefined) return;
-  checkRights(allow, `label ${clientLabel}: `);
+  checkPermissions(allow, `label ${clientLabel}: `);
   if (runsPlugin(TaskTemplate)) throw invalid(`label ${clientLabel} is not supported for plugins`);
   const [same] = view.where('client', 'name', Name.toLowerCase());
   if (same !== undefined)
@@ -55,7 +55,7 @@ export function checkGrants(
     const senders = sendersOf(view, sender);
     if (senders === undefined || runsTheSame(view.serviceByName(spec.Name)?.spec, spec)) continue;
     const lacking = allow.find(
-      (word) => senders.length === 0 || !senders.every((one) => holdsRight(one, word)),
+      (word) => senders.length === 0 || !senders.every((one) => holdsPermission(one, word)),
     );
     if (lacking !== undefined)
       throw new Fault(
@@ -77,7 +77,7 @@ export function clientWarnings(view: View, spec: ServiceSpec): readonly string[]
   const allow = permissionsIn(spec.Labels);
   if (allow === undefined) return [];
   const warnings: string[] = [];
-  const root = rootRightsIn(allow);
+  const root = rootPermissionsIn(allow);
   if (root.length > 0 && mayRunOnWorker(view, spec))
     warnings.push(
       `service ${spec.Name} has root-equivalent permissions (${root.join(', ')}) and can run on a worker: root on that worker would control the swarm. Add the constraint node.role==manager.`,

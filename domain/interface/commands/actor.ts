@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { ownerOf } from '../../orchestration/sessions/client-identity.ts';
 import { Fault } from '../../common/errors.ts';
-import { keptActorId } from '../../store/kinds/actor.ts';
+import { persistedActorId } from '../../store/kinds/actor.ts';
 import { leaseHeldBy } from '../clients/holders.ts';
 import { limits } from '../../common/limits.ts';
 import { type Command, command, field, textFields } from './command.ts';
@@ -22,17 +22,17 @@ export const actorKeep: Command = command(
       );
     if (ownerOf(view, client) === undefined) throw objectNotFound('client', client);
     if (holder !== undefined) leaseHeldBy(view, client, 'actor', name, holder);
-    const id = keptActorId(client, name);
+    const id = persistedActorId(client, name);
     const before = view.get('actor', id);
     if (state === (before?.state ?? '')) return { changes: [], result: {} };
     if (state === '') return { changes: [{ op: 'delete', kind: 'actor', id }], result: {} };
     if (
       before === undefined &&
-      [...view.where('actor', 'client', client)].length >= limits.actorsKeptMax
+      [...view.where('actor', 'client', client)].length >= limits.actorsPersistedMax
     )
       throw new Fault(
         'ResourceExhausted',
-        `this client has reached the limit of ${limits.actorsKeptMax} persistent actors: cannot store "${name}"`,
+        `this client has reached the limit of ${limits.actorsPersistedMax} persistent actors: cannot store "${name}"`,
       );
     return { changes: [{ op: 'put', kind: 'actor', object: { id, client, state } }], result: {} };
   },

@@ -10,14 +10,14 @@ import type { View } from '../../store/view.ts';
 import { type Command, command, type Decision } from './command.ts';
 
 /** Returns a decision that stores the alerting object with these fields changed. */
-function stored(view: View, fields: Partial<Alerting>, result: object): Decision {
+function storeAlerting(view: View, fields: Partial<Alerting>, result: object): Decision {
   const { open = [], targets = [], silencedUntil } = alertingOf(view) ?? {};
   const object = compact({ id: alertingId, open, targets, silencedUntil, ...fields });
   return { changes: [{ op: 'put', kind: 'alerting', object }], result };
 }
 
 /** Returns all alert targets, or throws `NotFound` if none has this name. */
-function targetsWith(view: View, name: string): readonly AlertTarget[] {
+function requireTargets(view: View, name: string): readonly AlertTarget[] {
   const { targets = [] } = alertingOf(view) ?? {};
   if (targets.some((one) => one.name === name)) return targets;
   throw daemonFault('NotFound', `alert target ${name} not found`);
@@ -46,7 +46,7 @@ export const alertAdd: Command = command(
     };
     const warnings = checkSecret(text, target);
     const result = { id: name, type: target.type, ...(warnings.length > 0 && { warnings }) };
-    return stored(view, { targets: [...targets, target] }, result);
+    return storeAlerting(view, { targets: [...targets, target] }, result);
   },
 );
 
@@ -54,8 +54,8 @@ export const alertRemove: Command = command(
   'alert.remove',
   alertOperations['alert.remove'].request,
   (view, _ctx, { id }) => {
-    const targets = targetsWith(view, id).filter(({ name }) => name !== id);
-    return stored(view, { targets, ...(targets.length === 0 && { open: [] }) }, { id });
+    const targets = requireTargets(view, id).filter(({ name }) => name !== id);
+    return storeAlerting(view, { targets, ...(targets.length === 0 && { open: [] }) }, { id });
   },
 );
 
@@ -66,8 +66,10 @@ export const alertTest: Command = command(
   (view, ctx, { id }) => {
     requireNoDrill(view);
     const test = { id: ctx.newId(), isDone: false };
-    const targets = targetsWith(view, id).map((one) => (one.name === id ? { ...one, test } : one));
-    return stored(view, { targets }, { id: test.id });
+    const targets = requireTargets(view, id).map((one) =>
+      one.name === id ? { ...one, test } : one,
+    );
+    return storeAlerting(view, { targets }, { id: test.id });
   },
 );
 
@@ -77,7 +79,7 @@ export const alertSilence: Command = command(
   (view, { now }, { seconds }) => {
     if (seconds > 7 * 86_400) throw invalid('a silence lasts at most 7 days');
     const until = now + seconds * 1_000;
-    return stored(
+    return storeAlerting(
       view,
       { silencedUntil: seconds > 0 ? until : undefined },
       { until: new Date(until).toISOString() },

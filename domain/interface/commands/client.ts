@@ -1,6 +1,6 @@
 import { isBarred } from '../../orchestration/sessions/flood.ts';
 import { clientOf } from '../../orchestration/sessions/client-identity.ts';
-import { checkRights } from '../clients/rights.ts';
+import { checkPermissions } from '../clients/permissions.ts';
 import { isServiceClientName } from '../clients/service-clients.ts';
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
@@ -30,7 +30,7 @@ export const clientCreate: Command = command(
       throw invalid(
         `invalid name ${quote(Name)}: use at most 64 of a-z, A-Z, 0-9, "-", "_" and "."`,
       );
-    checkRights(Allow);
+    checkPermissions(Allow);
     const [same] = view.where('client', 'name', Name.toLowerCase());
     if (same !== undefined) throw new Fault('AlreadyExists', `client ${Name} already exists`);
     if (isServiceClientName(view, Name))

@@ -5,7 +5,7 @@ import { limits } from '../../common/limits.ts';
 import type { NodeRole } from '../../model/spec.ts';
 import { type FieldSchemas, type FieldsOf, readFields } from '../../common/read-fields.ts';
 import { isRecord } from '../../common/same-data.ts';
-import { isFigure } from '../../spec/figure.ts';
+import { isMetricValue } from '../../spec/custom-metric.ts';
 import type { NextRun } from '../../spec/labels/schedule.ts';
 import type { Sha256 } from '../../releases/secret-values.ts';
 import type { Change } from '../../store/changes.ts';
@@ -67,7 +67,7 @@ export const field = {
   texts: v.nullish(v.array(v.string('a list of strings'), 'a list of strings'), []),
   flag: v.nullish(v.boolean('true or false'), false),
   whole: v.custom<number>((n) => Number.isSafeInteger(n) && Number(n) >= 0, 'a whole number'),
-  figure: v.custom<number>(isFigure, 'a number that is not negative'),
+  nonNegative: v.custom<number>(isMetricValue, 'a number that is not negative'),
   /** The command decodes it itself. */
   raw: v.unknown(),
 } as const;

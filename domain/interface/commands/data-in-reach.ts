@@ -14,10 +14,10 @@ import { dataName } from '../../orchestration/volume-placement/exclusive-data.ts
 import { constraintsAllow } from '../../orchestration/volume-placement/homes.ts';
 import {
   pinnedPathsOf,
-  waysToUnpin,
-  wayToMovePath,
+  unpinAdvice,
+  movePathAdvice,
 } from '../../orchestration/volume-placement/host-paths.ts';
-import { wayToMoveCopy } from '../../orchestration/volume-placement/outage.ts';
+import { moveCopyAdvice } from '../../orchestration/volume-placement/outage.ts';
 import { singleDatabasePathOf } from '../../orchestration/volume-placement/single-database.ts';
 
 /**
@@ -75,14 +75,14 @@ function tieOf(view: View, slot: Claimant, nodeId: string): readonly [string, st
   for (const { name, user, isPinned } of localClaimsOf(view, slot)) {
     const copy = homesOf(view.get('home', name)).find(({ users }) => users.includes(user));
     if (!isPinned || copy?.nodeId !== nodeId) continue;
-    const move = wayToMoveCopy(view, name, copy);
+    const move = moveCopyAdvice(view, name, copy);
     return [dataName(name), `${scaleDown}, change the constraints, ${move}, and scale it up again`];
   }
   const path = pinnedPathsOf(view, slot).find((one) => one.nodeId === nodeId);
   return (
     path && [
       `${path.path} on a local disk`,
-      `${scaleDown}, change the constraints, ${wayToMovePath(path)}. Then scale it up again. If every node has the files, ${waysToUnpin(path)} instead`,
+      `${scaleDown}, change the constraints, ${movePathAdvice(path)}. Then scale it up again. If every node has the files, ${unpinAdvice(path)} instead`,
     ]
   );
 }

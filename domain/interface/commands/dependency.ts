@@ -14,7 +14,7 @@ import { type Command, command, field, specFields } from './command.ts';
 import { checkSpecVersion, existing } from './faults.ts';
 
 /** Builds the create command for secrets or configs, which together are called dependencies. */
-export const createOf = (kind: DependencyKind): Command =>
+export const createCommandFor = (kind: DependencyKind): Command =>
   command(`${kind}.create`, specFields, (view, ctx, body) => {
     const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
     checkData(kind, spec);
@@ -26,7 +26,7 @@ export const createOf = (kind: DependencyKind): Command =>
   });
 
 /** Builds the update command for secrets or configs. Only labels can change: the spec may omit the data, but not alter it. */
-export const updateOf = (kind: DependencyKind): Command =>
+export const updateCommandFor = (kind: DependencyKind): Command =>
   command(
     `${kind}.update`,
     { id: field.id, version: field.whole, ...specFields },
@@ -43,7 +43,7 @@ export const updateOf = (kind: DependencyKind): Command =>
   );
 
 /** Builds the remove command for secrets or configs. It refuses one that a service, recovery or an alert target uses. */
-export const removeOf = (kind: DependencyKind): Command =>
+export const removeCommandFor = (kind: DependencyKind): Command =>
   command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
     const found = existing(kind, body.id, view.get(kind, body.id));
     const { spec } = found;

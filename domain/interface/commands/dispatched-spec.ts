@@ -71,10 +71,10 @@ function variablesFrom({ Name, Labels }: ServiceSpec, values: Values): readonly 
     bytes += new TextEncoder().encode(value).length;
     if (bytes > limits.jobValuesBytesMax)
       throw invalid(`the values of a job may have ${limits.jobValuesBytesMax} bytes together`);
-    return `${name}=${asText(value)}`;
+    return `${name}=${escapeTemplate(value)}`;
   });
 }
 
 /** Escapes a value as a Go string constant, which expands to itself. Nodes of every version expand Go templates in variables. */
-const asText = (value: string): string =>
+const escapeTemplate = (value: string): string =>
   isTemplate(value) ? `{{${JSON.stringify(value)}}}` : value;

@@ -9,7 +9,7 @@
 import { daemonFault } from '../../common/errors.ts';
 import type { Service } from '../../model/objects.ts';
 import type { Mount } from '../../model/spec.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
 import { isVolumeName } from '../../spec/labels/volume.ts';
@@ -103,7 +103,9 @@ const slotsOfStacks = (view: View): readonly Claimant[] =>
     .filter(isStackMember)
     .flatMap((service) => [
       ...claimantsOf(service),
-      ...[...view.tasksOfService(service.id)].filter((one) => isHere(one) && isWanted(one.desired)),
+      ...[...view.tasksOfService(service.id)].filter(
+        (one) => isLiveOnNode(one) && isWanted(one.desired),
+      ),
     ]);
 
 function writersIn(view: View, slots: readonly Claimant[]): readonly Writer[] {

@@ -1,7 +1,7 @@
 import { awaitsConsent, managedJobOf, ownJobOf } from '../../volumes/backups/backup.ts';
 import {
   emptyJob,
-  forced,
+  withForcedRun,
   jobMount,
   jobName,
   withJobSettings,
@@ -64,7 +64,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   const managed = managedJobOf(view, volume);
   if (managed && !job && !Object.values(settings).some(Boolean)) {
     requireRunnable(managed.spec);
-    const run = withSpec(managed, forced(managed.spec), ctx.now);
+    const run = withSpec(managed, withForcedRun(managed.spec), ctx.now);
     return { changes: [...historiesOf(managed.spec), run], result: { id: managed.id } };
   }
   const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
@@ -127,7 +127,7 @@ function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service):
   const method = body.method || (before ? '' : 'pause');
   const mounts = mountsFor(view, body, (method || before?.method) === 'pause', job);
   const next = withJobSettings(view, spec, { ...body, secret, method }, mounts);
-  return body.schedule ? next : forced(next);
+  return body.schedule ? next : withForcedRun(next);
 }
 
 /**
@@ -150,7 +150,7 @@ function mountsFor(
       (id) => !view.get('home', id)?.isExcluded && (id === volume || !awaitsConsent(view, id)),
     );
     const group = writtenTogether(included, volumeUses(view)).find((one) => one.includes(volume));
-    const kept = present.filter((name) => free.includes(name));
+    const retained = present.filter((name) => free.includes(name));
     const keepOf = (name: string): string | undefined => {
       const before = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find(
         ({ Source }) => Source === name,
@@ -160,7 +160,7 @@ function mountsFor(
         ? undefined
         : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);
     };
-    return [...new Set([...kept, volume, ...(group ?? [])])].map((name, i) =>
+    return [...new Set([...retained, volume, ...(group ?? [])])].map((name, i) =>
       jobMount(name, i, keepOf(name)),
     );
   }

@@ -13,7 +13,7 @@ import type { Context, View } from '../../store/view.ts';
 import { listed } from '../../common/words.ts';
 import { slotsMounting } from '../../orchestration/volume-placement/claims.ts';
 import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { homeProblem } from '../../orchestration/volume-placement/outage.ts';
 import type { FieldSchemas, FieldsOf } from '../../common/read-fields.ts';
 import { unnamedProblem } from '../../orchestration/volume-placement/kept-paths.ts';
@@ -27,7 +27,7 @@ import { type Command, type Decision, field, readBody } from './command.ts';
 export const refuse = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
 /** Defines a command on one volume. It refuses an invalid name, and a volume that is being transferred. */
-export const onVolume = <Schemas extends FieldSchemas>(
+export const volumeCommand = <Schemas extends FieldSchemas>(
   name: string,
   schemas: Schemas,
   decide: (view: View, home: Home, body: FieldsOf<Schemas>, ctx: Context) => Decision,
@@ -64,10 +64,10 @@ export function requireHome(view: View, name: string): VolumeHome {
     );
   refuseLinkTarget(view, name);
   const hint = didYouMean(
-    volumeWord(name),
-    [...view.list('home')].map(({ id }) => volumeWord(id)),
+    volumeDisplayName(name),
+    [...view.list('home')].map(({ id }) => volumeDisplayName(id)),
   );
-  throw daemonFault('NotFound', `volume ${volumeWord(name)} not found${hint}`);
+  throw daemonFault('NotFound', `volume ${volumeDisplayName(name)} not found${hint}`);
 }
 
 /** Returns the volume's home on `nodeId`, or by default its only home. Throws if there is none, or if its data is missing. */
@@ -112,13 +112,13 @@ export function oneNode(node: string, to: string): string {
 /** Throws if the name has no record, but the path of another record leads to its directory. */
 export function refuseLinkTarget(view: View, name: string): void {
   if (view.get('home', name) !== undefined) return;
-  const path = volumeWord(name);
+  const path = volumeDisplayName(name);
   const linked = [...view.list('home')].find(({ copies }) =>
     copies.some(({ realPath }) => realPath === path),
   );
   if (linked !== undefined)
     throw daemonFault(
       'NotFound',
-      `volume ${path} not found: that directory is tracked as ${volumeWord(linked.id)}`,
+      `volume ${path} not found: that directory is tracked as ${volumeDisplayName(linked.id)}`,
     );
 }

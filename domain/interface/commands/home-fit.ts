@@ -12,12 +12,15 @@ import {
   tasksUsing,
 } from '../../orchestration/volume-placement/claims.ts';
 import { copyOn, hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
-import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeDisplayName,
+} from '../../orchestration/volume-placement/directories.ts';
 import {
   type PinnedPath,
   pinnedPathsOf,
-  waysToUnpin,
-  wayToMovePath,
+  unpinAdvice,
+  movePathAdvice,
 } from '../../orchestration/volume-placement/host-paths.ts';
 import { fitObstacle } from '../../volumes/transfers/fit.ts';
 import { refuse } from './home-checks.ts';
@@ -47,8 +50,8 @@ export function groupOf(
 }
 
 /** Refuses a target on which the users, taken together, could not start. */
-export function requireFit(...question: Parameters<typeof fitObstacle>): void {
-  const obstacle = fitObstacle(...question);
+export function requireFit(...args: Parameters<typeof fitObstacle>): void {
+  const obstacle = fitObstacle(...args);
   if (obstacle !== undefined) throw refuse(obstacle);
 }
 
@@ -58,7 +61,7 @@ export function requireNoHostPath(view: View, users: readonly Claimant[], to: st
     const pin = pinnedPathsOf(view, user).find(({ nodeId }) => nodeId !== to);
     if (pin)
       throw refuse(
-        `${pathNeed(view, pin)}, and a move takes only volumes along. First scale it to 0, ${wayToMovePath(pin, hostOfNode(view, to))}. If it does not need them, ${waysToUnpin(pin)}`,
+        `${pathNeed(view, pin)}, and a move takes only volumes along. First scale it to 0, ${movePathAdvice(pin, hostOfNode(view, to))}. If it does not need them, ${unpinAdvice(pin)}`,
       );
   }
 }
@@ -93,22 +96,27 @@ export function requireRehoming(
     claimsOf(view, user).some(({ name }) => isDirectory(name));
   requireFit(view, arriving, to, now, arriving.some(hasDirectory));
   const warnings = users.flatMap((user) => [
-    ...volumesApart(view, user, home.id, to),
-    ...pathsApart(view, user, to),
+    ...distantVolumeWarnings(view, user, home.id, to),
+    ...distantPathWarnings(view, user, to),
   ]);
   return [...new Set(warnings)];
 }
 
-const pathsApart = (view: View, user: Claimant, to: string): readonly string[] =>
+const distantPathWarnings = (view: View, user: Claimant, to: string): readonly string[] =>
   pinnedPathsOf(view, user)
     .filter(({ nodeId }) => nodeId !== to)
     .map(
       (pin) =>
-        `${pathNeed(view, pin)}: it waits until you ${wayToMovePath(pin, hostOfNode(view, to))}, or ${waysToUnpin(pin)}`,
+        `${pathNeed(view, pin)}: it waits until you ${movePathAdvice(pin, hostOfNode(view, to))}, or ${unpinAdvice(pin)}`,
     );
 
 /** Returns warnings about the user's other volumes that are not on the target. Throws if the user could run where such a volume is. */
-function volumesApart(view: View, user: Claimant, name: string, to: string): readonly string[] {
+function distantVolumeWarnings(
+  view: View,
+  user: Claimant,
+  name: string,
+  to: string,
+): readonly string[] {
   return localClaimsOf(view, user).flatMap((claim) => {
     const homes = homesOf(view.get('home', claim.name));
     const [other] = homes;
@@ -116,7 +124,7 @@ function volumesApart(view: View, user: Claimant, name: string, to: string): rea
     if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
     // The slot leaves an empty anonymous volume as soon as its node has confirmed that.
     if (other.blank && isNodeUp(view, other.nodeId)) return [];
-    const needs = `${user.serviceName} also needs volume ${volumeWord(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
+    const needs = `${user.serviceName} also needs volume ${volumeDisplayName(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
     const canRunThere =
       other.state === 'live' &&
       isNodeUp(view, other.nodeId) &&

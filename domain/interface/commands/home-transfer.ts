@@ -17,7 +17,11 @@ import { type Home, homesOf } from '../../store/homes.ts';
 import { hostOfNode } from '../../store/lookups.ts';
 import type { Context, View } from '../../store/view.ts';
 import { bindObstacle } from '../../volumes/transfers/pins.ts';
-import { isPastReturn, memberObstacle, transferFailed } from '../../volumes/transfers/transfer.ts';
+import {
+  isIrreversible,
+  memberObstacle,
+  transferFailed,
+} from '../../volumes/transfers/transfer.ts';
 import { presentUsers, slotsMounting } from '../../orchestration/volume-placement/claims.ts';
 import {
   copyOn,
@@ -26,15 +30,18 @@ import {
   putHome,
   spareName,
 } from '../../orchestration/volume-placement/copies.ts';
-import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeDisplayName,
+} from '../../orchestration/volume-placement/directories.ts';
 import { staging } from '../../orchestration/volume-placement/lifecycle.ts';
 import { isOutdatedCopy, outdatedProblem } from '../../orchestration/volume-placement/marks.ts';
-import { refillAdvice, wayToMove } from '../../orchestration/volume-placement/outage.ts';
+import { refillAdvice, moveAdvice } from '../../orchestration/volume-placement/outage.ts';
 import { sizeText } from '../../orchestration/volume-placement/overwrite.ts';
 import { type Command, command, type Decision, field, textFields } from './command.ts';
 import {
   oneNode,
-  onVolume,
+  volumeCommand,
   refuse,
   requireHome,
   requireIdle,
@@ -63,7 +70,7 @@ export function requireUnpruned(view: View, home: Home, nodeId: string): void {
 }
 
 /** Refuses a target that runs natswarm 0.7 for an anonymous volume that is preserved without a label. The task would start empty there. */
-function requireKeepingNode(view: View, home: Home, nodeId: string): void {
+function requireAnonymousVolumeSupport(view: View, home: Home, nodeId: string): void {
   if (home.anonymousOf === undefined || levelOf(view.node(nodeId)?.description) >= keptDataLevel)
     return;
   const users = homesOf(home).flatMap((copy) => presentUsers(view, home.id, copy));
@@ -81,7 +88,7 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
   if (home.id.length < 2)
     throw daemonFault('InvalidArgument', 'a volume name needs at least two characters');
   requireStorageNode(view, to);
-  requireKeepingNode(view, home, to);
+  requireAnonymousVolumeSupport(view, home, to);
   // the remains of a failed move wait for a source that may never return
   const isDisposable = state === 'partial' && copyOn(home, to)?.erasingAt === undefined;
   if (!isDisposable) requireUnpruned(view, home, to);
@@ -109,9 +116,9 @@ function requireVolumes(view: View, homes: readonly Home[]): void {
   const [first] = directories;
   if (first === undefined) return;
   const service = view.service(slotsMounting(view, first.id)[0]?.serviceId ?? '');
-  const paths = directories.map(({ id }) => volumeWord(id));
+  const paths = directories.map(({ id }) => volumeDisplayName(id));
   throw refuse(
-    service ? bindObstacle(service, paths) : `a directory cannot be moved: ${wayToMove(first.id)}`,
+    service ? bindObstacle(service, paths) : `a directory cannot be moved: ${moveAdvice(first.id)}`,
   );
 }
 
@@ -124,7 +131,7 @@ export function requireCurrent(view: View, homes: readonly Home[], nodeId: strin
 }
 
 /** Starts to move a volume to another node, with the other volumes that its users need. Returns the transfer's `{id}`. */
-export const homeMove = onVolume(
+export const homeMove = volumeCommand(
   'home.move',
   { ...target, from: field.text },
   (view, { id: name }, body, ctx) => {
@@ -154,10 +161,10 @@ function liveDataText(view: View, home: Home, copy: VolumeCopy, source: Transfer
   const size = `${sizeText(copy.bytes)}${copy.bytes === undefined ? '' : ' when last measured'}`;
   const flags =
     source.kind === 'restore'
-      ? ` --source ${shellWord(volumeWord(source.volume))}${source.snapshot && ` --snapshot ${shellWord(source.snapshot)}`}`
+      ? ` --source ${shellWord(volumeDisplayName(source.volume))}${source.snapshot && ` --snapshot ${shellWord(source.snapshot)}`}`
       : '';
   return (
-    `volume ${volumeWord(home.id)} has data on node ${host} (${size}). That is the live copy, with all writes until now. ` +
+    `volume ${volumeDisplayName(home.id)} has data on node ${host} (${size}). That is the live copy, with all writes until now. ` +
     `To keep it, use another volume: "natswarm volume ${source.kind} NEW${flags} --to ${shellWord(host)}". To replace it, add --overwrite`
   );
 }
@@ -191,7 +198,7 @@ function replaceData(
 }
 
 /** Starts to import an archive into a volume, and returns the transfer's `{id, warnings}`. The target then waits for the archive. */
-export const homeImport = onVolume(
+export const homeImport = volumeCommand(
   'home.import',
   { ...target, implicit: field.flag },
   (view, home, body, ctx) =>
@@ -202,7 +209,7 @@ export const homeImport = onVolume(
 );
 
 /** Starts to restore a volume from a backup, and returns the transfer's `{id, warnings}`. */
-export const homeRestore = onVolume(
+export const homeRestore = volumeCommand(
   'home.restore',
   { ...target, ...textFields('source', 'secret', 'snapshot') },
   (view, home, body, ctx) => {
@@ -222,7 +229,7 @@ export const homeRestore = onVolume(
 export const homeCancel: Command = command('home.cancel', { id: field.id }, (view, _ctx, body) => {
   const home = requireHome(view, body.id);
   const { id, transfer } = home;
-  if (transfer && isPastReturn(view, transfer))
+  if (transfer && isIrreversible(view, transfer))
     throw refuse(`node ${hostOfNode(view, transfer.to)} is already replacing the files`);
   if (transfer) return { changes: transferFailed(view, transfer.id, 'cancelled'), result: {} };
   if (home.verification?.request) return { changes: verificationEnded(view, home), result: {} };

@@ -32,11 +32,11 @@ import {
   staging,
   vanished,
 } from '../../orchestration/volume-placement/lifecycle.ts';
-import { waysToReplace } from '../../orchestration/volume-placement/outage.ts';
+import { replacementAdvice } from '../../orchestration/volume-placement/outage.ts';
 import { listed } from '../../common/words.ts';
 import { field } from './command.ts';
 import {
-  onVolume,
+  volumeCommand,
   refuse,
   requireHome,
   requireOneHome,
@@ -106,7 +106,7 @@ function adoptionWarnings(
  * Makes a copy on the given node the only home. The caller checks that the copy exists.
  * A spare is exchanged with the node's volume in a transfer, whose ID is the result. An untracked host path stays untracked.
  */
-export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, ctx) => {
+export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, body, ctx) => {
   const to = body.node;
   requireStorageNode(view, to);
   const path = pathOfDirectory(home.id);
@@ -147,7 +147,7 @@ export const homeAdopt = onVolume('home.adopt', chosenCopy, (view, home, body, c
 });
 
 /** Lets the volume's users start on an empty volume. Deletes nothing. */
-export const homeGiveUp = onVolume('home.release', chosenHome, (view, { id }, body) => {
+export const homeGiveUp = volumeCommand('home.release', chosenHome, (view, { id }, body) => {
   const home = requireHome(view, id);
   const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
   const users = usersOf(view, home, homes);
@@ -162,7 +162,7 @@ export const homeGiveUp = onVolume('home.release', chosenHome, (view, { id }, bo
 });
 
 /** Requests the erasure of leftover copies, and of the anonymous volume of a removed service. */
-export const homePrune = onVolume(
+export const homePrune = volumeCommand(
   'home.prune',
   { ...chosenCopy, expect: field.text },
   (view, { id }, body) => {
@@ -173,7 +173,7 @@ export const homePrune = onVolume(
     const absence = isGivenUp ? undefined : homeAbsence(view, home);
     if (absence !== undefined)
       throw refuse(
-        `${absence}, so a leftover copy may be the only one. First ${waysToReplace(view, id)}`,
+        `${absence}, so a leftover copy may be the only one. First ${replacementAdvice(view, id)}`,
       );
     const { node, copy: name, expect: expected } = body;
     const chosen = home.copies.filter(
@@ -194,7 +194,7 @@ export const homePrune = onVolume(
 );
 
 /** Records the project files with which a deploy has filled the volume. A volume that starts empty has no copy yet. */
-export const homeSeed = onVolume(
+export const homeSeed = volumeCommand(
   'home.seed',
   { files: volumeOperations['volume.seed'].request.files },
   (_view, home, { files }) => ({

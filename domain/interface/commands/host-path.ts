@@ -1,6 +1,6 @@
 import type { HostPath } from '../../model/host-path.ts';
 import { type Task, taskName } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
 import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
@@ -28,7 +28,7 @@ function pinsAt(view: View, path: string): readonly Pin[] {
       .filter((pin) => pin.path === path)
       .map((pin) => {
         const tasks = [...view.tasksOfService(service?.id ?? '')].filter(
-          (task) => task.slot === pin.slot && isHere(task) && isWanted(task.desired),
+          (task) => task.slot === pin.slot && isLiveOnNode(task) && isWanted(task.desired),
         );
         const isRunning = tasks.length > 0 && isNodeUp(view, pin.nodeId);
         return { ...pin, serviceName, tasks, isRunning };

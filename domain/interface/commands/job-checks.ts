@@ -18,7 +18,7 @@ import {
 import { labelOf } from '../../spec/labels/read.ts';
 import { dependenciesOf } from '../../spec/required-services.ts';
 import { stackOf } from '../../spec/labels/stack.ts';
-import { serviceMeant } from '../../store/lookups.ts';
+import { resolveServiceName } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 
 const { parameters, concurrency } = jobTemplateLabels;
@@ -43,7 +43,7 @@ export function checkJob(view: View, spec: ServiceSpec, isOneOff: boolean): void
   } else if (labelOf(spec.Labels, concurrency) !== undefined)
     throw invalid(`label ${concurrency} needs the label ${parameters}, which may be empty`);
   for (const name of dependenciesOf(spec)) {
-    const needed = serviceMeant(view, spec.Labels, name)?.spec;
+    const needed = resolveServiceName(view, spec.Labels, name)?.spec;
     if (needed && isJobTemplate(needed)) throw dependencyFault(spec, needed);
   }
   checkJobLabels(spec, isOneOff || isJobTemplate(spec));
@@ -97,11 +97,15 @@ function checkParameters({ Labels, TaskTemplate }: ServiceSpec): void {
 }
 
 function checkNoDependents(view: View, template: ServiceSpec): void {
-  const isIt = (name: string): boolean => name.toLowerCase() === template.Name.toLowerCase();
+  const isTemplateName = (name: string): boolean =>
+    name.toLowerCase() === template.Name.toLowerCase();
   for (const { spec, jobDigest } of view.list('service'))
     for (const name of jobDigest === undefined ? dependenciesOf(spec) : []) {
       const inStack = `${stackOf(spec.Labels) ?? ''}_${name}`;
-      if (isIt(inStack) || (isIt(name) && view.serviceByName(inStack) === undefined))
+      if (
+        isTemplateName(inStack) ||
+        (isTemplateName(name) && view.serviceByName(inStack) === undefined)
+      )
         throw dependencyFault(spec, template);
     }
 }

@@ -47,7 +47,11 @@ export const serviceDispatch: Command = command(
     if (source === undefined) throw new Fault('NotFound', `job template ${template} not found`);
     const spec = dispatchedSpec(source, body, plainFields(body.env) ?? {});
     const unfinished = [...view.where('service', 'unfinished', template)];
-    checkRoom(template, unfinished.length, [...view.where('service', 'template', template)].length);
+    checkJobLimits(
+      template,
+      unfinished.length,
+      [...view.where('service', 'template', template)].length,
+    );
     const dispatch = {
       template,
       key,
@@ -60,7 +64,7 @@ export const serviceDispatch: Command = command(
   },
 );
 
-function checkRoom(template: string, unfinished: number, all: number): void {
+function checkJobLimits(template: string, unfinished: number, all: number): void {
   const full = (text: string): Fault =>
     new Fault(
       'ResourceExhausted',

@@ -1,6 +1,6 @@
 import {
-  keysAfterReturn,
-  refuseFormer,
+  keysAfterRejoin,
+  refuseSupersededKey,
   unknownKey,
 } from '../../orchestration/sessions/issued-keys.ts';
 import { Fault } from '../../common/errors.ts';
@@ -44,7 +44,7 @@ function addressFrom(text: string): string {
   return text;
 }
 
-function requireRoom(nodes: number, max: number | undefined): void {
+function requireBelowNodeLimit(nodes: number, max: number | undefined): void {
   if (max === undefined || nodes < max) return;
   throw new Fault(
     'ResourceExhausted',
@@ -74,11 +74,11 @@ export const nodeJoin: Command = command(
     if (known !== undefined) {
       if (known.role !== role)
         throw new Fault('AlreadyExists', `node ${id} is in the cluster with another role`);
-      if (key !== undefined) refuseFormer(known, key);
+      if (key !== undefined) refuseSupersededKey(known, key);
       return { changes: [], result: { role } };
     }
     requireTunnel(view);
-    requireRoom(view.count('node'), nodesMax(cluster.spec.Labels ?? {}));
+    requireBelowNodeLimit(view.count('node'), nodesMax(cluster.spec.Labels ?? {}));
     return {
       changes: [
         {
@@ -109,16 +109,19 @@ export const nodeRejoin: Command = command(
   (view, { now }, body) => {
     const cluster = existing('cluster', 'default', view.cluster());
     const id = body.nodeId;
-    const asked = roleOfToken(cluster, body.token);
+    const requestedRole = roleOfToken(cluster, body.token);
     const [key, held] = [keyFrom(body.key), keyFrom(body.heldKey)];
     const node = view.node(id);
     if (node === undefined || key === undefined || held === undefined) throw unknownKey();
-    const keys = keysAfterReturn(node, key, held, now);
+    const keys = keysAfterRejoin(node, key, held, now);
     if (node.status.state === 'ready')
       throw new Fault('FailedPrecondition', `node ${id} is not down`);
     const { role } = node;
-    if (role !== asked || role !== node.spec.Role)
-      throw new Fault('InvalidArgument', `node ${id} is not a ${asked}, as the token requires`);
+    if (role !== requestedRole || role !== node.spec.Role)
+      throw new Fault(
+        'InvalidArgument',
+        `node ${id} is not a ${requestedRole}, as the token requires`,
+      );
     const fields = { ...pinFields(node, body, now), ...(keys !== undefined && { keys }) };
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: { role } };

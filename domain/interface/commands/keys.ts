@@ -46,8 +46,8 @@ export const nodePin: Command = command(
     const node = existing('node', id, view.node(id));
     const key = keyFrom(body.key);
     if (key === undefined) pinFrom(body.pin);
-    const isNews = key !== undefined && (!body.isSeen || isKeyUnknown(node));
-    const keys = isNews ? keysAfterRenewal(node, key, keyFrom(body.heldKey), now) : undefined;
+    const shouldRecord = key !== undefined && (!body.isSeen || isKeyUnknown(node));
+    const keys = shouldRecord ? keysAfterRenewal(node, key, keyFrom(body.heldKey), now) : undefined;
     const fields = { ...pinFields(node, body, now), ...(keys !== undefined && { keys }) };
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: {} };

@@ -4,7 +4,7 @@ import { Fault } from '../../common/errors.ts';
 import type { EventFilter } from '../events/filter.ts';
 import { isEventId, isLater, placeAfter } from '../../model/event-id.ts';
 import { type ConsumerState, type Lease, leaseId, leasePurposes } from '../../store/kinds/lease.ts';
-import { leaseHeldBy, released } from '../clients/holders.ts';
+import { leaseHeldBy, releaseLease } from '../clients/holders.ts';
 import { limits } from '../../common/limits.ts';
 import { printableLine } from '../../common/printable.ts';
 import type { RecordPlace } from '../../common/record-place.ts';
@@ -49,7 +49,7 @@ export const leaseHold: Command = command(
     const before = view.get('lease', id);
     if (before?.holder !== undefined) return { changes: [], result: { holder: before.holder.id } };
     if (before === undefined) checkNew(view, client, use === 'consumer');
-    const known = before?.consumer ?? { position: checked(view, start), movedAt: now };
+    const known = before?.consumer ?? { position: requirePositionInLog(view, start), movedAt: now };
     const object = {
       id,
       client,
@@ -74,7 +74,10 @@ function checkNew(view: View, client: string, isConsumer: boolean): void {
 }
 
 /** Returns the position, by default the end of the log. Throws if it is in the future, which would silently skip the events up to there. */
-function checked(view: View, position: RecordPlace = { after: view.index }): RecordPlace {
+function requirePositionInLog(
+  view: View,
+  position: RecordPlace = { after: view.index },
+): RecordPlace {
   if (position.after <= view.index) return position;
   throw invalid(`index ${position.after} is not in this swarm's log, which ends at ${view.index}`);
 }
@@ -84,7 +87,7 @@ export const leaseRelease: Command = command(
   { ...held, purpose },
   (view, _ctx, { client, purpose: use, name, holder }) => {
     const lease = view.get('lease', leaseId(client, use, name));
-    return lease?.holder?.id === holder ? done(released(lease)) : done();
+    return lease?.holder?.id === holder ? done(releaseLease(lease)) : done();
   },
 );
 
@@ -95,7 +98,7 @@ export const consumerAck: Command = command(
   (view, { now }, { client, name, holder, event }) => {
     const lease = leaseHeldBy(view, client, 'consumer', name, holder);
     const { failure: _, stalledSince: __, ...state } = lease.consumer as ConsumerState;
-    const position = checked(view, placeAfter(event));
+    const position = requirePositionInLog(view, placeAfter(event));
     if (!isLater(position, state.position)) return done();
     const gap = event.endsWith('.gap') && { gapAt: now };
     return withConsumer(lease, { ...state, position, movedAt: now, ...gap });

@@ -13,16 +13,16 @@ function imagesIn(given: unknown): readonly LocalImage[] {
   if (!Array.isArray(given)) return [];
   return given.slice(0, platformsMax).flatMap((one: unknown) => {
     const { platform, key, id } = plainFields(one) ?? {};
-    const isSound =
+    const isValid =
       forms.platform.test(String(platform)) &&
       forms.key.test(String(key)) &&
       forms.id.test(String(id));
-    return isSound ? [{ platform, key, id } as LocalImage] : [];
+    return isValid ? [{ platform, key, id } as LocalImage] : [];
   });
 }
 
 /** Reports whether a spec may refer to another image than the previous spec: it has a new image name, or `--force` was used. */
-export const mayMeanOther = (
+export const mayReferToOtherImage = (
   before: ServiceSpec | undefined,
   image: unknown,
   force: unknown,
@@ -45,7 +45,9 @@ export function withLocalImages(
   const { Image } = TaskTemplate.ContainerSpec;
   const isSame = before?.TaskTemplate.ContainerSpec.Image === Image;
   const known = (isSame && before.TaskTemplate.ContainerSpec.LocalImages) || [];
-  const found = mayMeanOther(before, Image, TaskTemplate.ForceUpdate) ? imagesIn(given) : known;
+  const found = mayReferToOtherImage(before, Image, TaskTemplate.ForceUpdate)
+    ? imagesIn(given)
+    : known;
   const isKnown = found.every(({ key }) => known.some((image) => image.key === key));
   const LocalImages = isKnown ? known : found;
   if (LocalImages.length === 0) return spec;

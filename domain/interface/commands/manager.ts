@@ -1,5 +1,5 @@
 import { Fault } from '../../common/errors.ts';
-import { levelBefore, levelOf, levelText } from '../../store/format/levels.ts';
+import { levelOfUnversioned, levelOf, levelText } from '../../store/format/levels.ts';
 import { limits } from '../../common/limits.ts';
 import { isStart } from '../../managers/membership/starts.ts';
 import type { Node } from '../../model/objects.ts';
@@ -30,22 +30,22 @@ export const managerEnroll: Command = command(
     for (const name of ['addr', 'bus', 'route'] as const)
       if (!endpoint.test(body[name]))
         throw new Fault('InvalidArgument', `manager.enroll: "${name}" must be host:port`);
-    const featureLevel = levelTold(view, body.featureLevel);
-    const had = node.manager;
-    const isKnown = had?.addr === addr && had.bus === bus && had.route === route;
-    if (isKnown && levelOf(had) === featureLevel) return { changes: [], result: {} };
-    const told = { addr, bus, route, featureLevel };
-    const place =
-      had === undefined
-        ? { ...told, joining: true as const, reachability: 'unknown' as const }
-        : { ...had, ...told };
-    return { changes: [patchNode(node.id, { manager: place })], result: {} };
+    const featureLevel = reportedLevel(view, body.featureLevel);
+    const previous = node.manager;
+    const isKnown = previous?.addr === addr && previous.bus === bus && previous.route === route;
+    if (isKnown && levelOf(previous) === featureLevel) return { changes: [], result: {} };
+    const reported = { addr, bus, route, featureLevel };
+    const managerInfo =
+      previous === undefined
+        ? { ...reported, joining: true as const, reachability: 'unknown' as const }
+        : { ...previous, ...reported };
+    return { changes: [patchNode(node.id, { manager: managerInfo })], result: {} };
   },
 );
 
 /** Returns the feature level that a manager has reported. Throws if it is below the cluster's, because it could not read the log. */
-function levelTold(view: View, given: unknown = levelBefore): number {
-  if (!Number.isSafeInteger(given) || Number(given) < levelBefore)
+function reportedLevel(view: View, given: unknown = levelOfUnversioned): number {
+  if (!Number.isSafeInteger(given) || Number(given) < levelOfUnversioned)
     throw new Fault('InvalidArgument', 'manager.enroll: "featureLevel" must be a whole number');
   const level = Number(given);
   const needed = levelOf(view.cluster());
@@ -85,10 +85,10 @@ export const managerStarted: Command = command(
     const { manager } = node;
     if (manager === undefined)
       throw new Fault('FailedPrecondition', `node ${node.id} has not reported its address`);
-    const { start: before, notice: said = '', ...rest } = manager;
-    if (before?.number === start.number && before.id === start.id && said === notice)
+    const { start: before, notice: previousNotice = '', ...rest } = manager;
+    if (before?.number === start.number && before.id === start.id && previousNotice === notice)
       return { changes: [], result: {} };
-    const place = { ...rest, start, ...(notice !== '' && { notice }) };
-    return { changes: [patchNode(node.id, { manager: place })], result: {} };
+    const managerInfo = { ...rest, start, ...(notice !== '' && { notice }) };
+    return { changes: [patchNode(node.id, { manager: managerInfo })], result: {} };
   },
 );

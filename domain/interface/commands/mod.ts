@@ -3,7 +3,7 @@ import * as alert from './alert.ts';
 import * as client from './client.ts';
 import * as cluster from './cluster.ts';
 import type { Command } from './command.ts';
-import { createOf, removeOf, updateOf } from './dependency.ts';
+import { createCommandFor, removeCommandFor, updateCommandFor } from './dependency.ts';
 import * as encryption from './encryption.ts';
 import * as homeBackup from './home-backup.ts';
 import * as homeTransfer from './home-transfer.ts';
@@ -14,7 +14,7 @@ import * as keys from './keys.ts';
 import * as lease from './lease.ts';
 import * as manager from './manager.ts';
 import * as network from './network.ts';
-import { renewOf } from './new-version.ts';
+import { renewCommandFor } from './new-version.ts';
 import * as node from './node.ts';
 import * as proxy from './proxy.ts';
 import * as recovery from './recovery.ts';
@@ -46,7 +46,10 @@ const modules: readonly object[] = [
   release,
   service,
   volume,
-  [createOf, updateOf, removeOf, renewOf].flatMap((of) => [of('secret'), of('config')]),
+  [createCommandFor, updateCommandFor, removeCommandFor, renewCommandFor].flatMap((of) => [
+    of('secret'),
+    of('config'),
+  ]),
 ];
 
 const isCommand = (value: unknown): value is Command =>

@@ -32,7 +32,7 @@ import { objectNotFound } from './faults.ts';
  * - `deploy` marks a step of a deploy or its rollback. Without it, this is a rotation, which withdraws the replaced secret, so that
  *   no deploy or release restores it.
  */
-export const renewOf = (kind: DependencyKind): Command =>
+export const renewCommandFor = (kind: DependencyKind): Command =>
   command(
     `${kind}.renew`,
     {
@@ -80,15 +80,15 @@ export const renewOf = (kind: DependencyKind): Command =>
             object: compact({ id, spec: { ...known.spec, Data }, rotatedValues }),
           };
       const updates = users.map((service) =>
-        withSpec(service, using(service.spec, kind, known.spec.Name, id), ctx.now),
+        withSpec(service, withVersion(service.spec, kind, known.spec.Name, id), ctx.now),
       );
       const warnings = kind === 'secret' && restore === '' ? secretWarnings(view, known, Data) : {};
       const old = versions.filter((version) => version.id !== id);
       const held = withdraws ? [] : heldByReleases(view, old);
-      const kept = body.keep ? [...held, known] : held;
+      const retained = body.keep ? [...held, known] : held;
       const used = idsInUse(view, new Set(users));
       const retired = old.flatMap((version): readonly Change[] =>
-        used.has(version.id) || kept.includes(version)
+        used.has(version.id) || retained.includes(version)
           ? retire(kind, version, id, withdraws)
           : [{ op: 'delete', kind, id: version.id }],
       );
@@ -164,7 +164,12 @@ const usesOther = (
     (one) => one.kind === kind && one.name === name && one.id !== id,
   );
 
-function using(spec: ServiceSpec, kind: DependencyKind, name: string, id: string): ServiceSpec {
+function withVersion(
+  spec: ServiceSpec,
+  kind: DependencyKind,
+  name: string,
+  id: string,
+): ServiceSpec {
   const { TaskTemplate } = spec;
   const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec;
   const references =

@@ -45,8 +45,8 @@ function checkDemotion(view: View, node: Node): void {
 function checkPromotion(view: View, node: Node): void {
   const { id, status, description } = node;
   const [needed, supported] = [levelOf(view.cluster()), levelOf(description)];
-  const isHeard = status.state === 'ready' || isOutdated(node);
-  if (!isHeard || description === undefined || supported >= needed) return;
+  const isConnected = status.state === 'ready' || isOutdated(node);
+  if (!isConnected || description === undefined || supported >= needed) return;
   throw new Fault(
     'FailedPrecondition',
     `node ${description.hostname} is too old to be a manager: the swarm is at feature level ${needed}, and its natswarm supports at most level ${supported}. Run "natswarm node upgrade ${shellWord(id)}" first`,

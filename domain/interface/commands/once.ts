@@ -33,15 +33,15 @@ export function decideOnce(
   const { changes, result } = decide();
   const { id = readBody(name, { id: field.text }, input).id } = result as { readonly id?: string };
   const done: Change = { op: 'put', kind: 'request', object: { id: key, objectId: id } };
-  return { changes: [...changes, done, ...forgotten(view, ctx.now)], result };
+  return { changes: [...changes, done, ...expiredRequestDeletions(view, ctx.now)], result };
 }
 
 /** With each new request, deletes up to two old ones that have expired or exceed the limit. */
-function* forgotten(view: View, now: number): Iterable<Change> {
-  const isCrowded = view.count('request') >= limits.requestsRememberedMax;
+function* expiredRequestDeletions(view: View, now: number): Iterable<Change> {
+  const isFull = view.count('request') >= limits.requestsRememberedMax;
   let left = 2;
   for (const { id, meta } of view.list('request')) {
-    if (left === 0 || !(isCrowded || meta.createdAt < now - limits.requestsRememberedMs)) return;
+    if (left === 0 || !(isFull || meta.createdAt < now - limits.requestsRememberedMs)) return;
     left -= 1;
     yield { op: 'delete', kind: 'request', id };
   }

@@ -1,5 +1,5 @@
 import { Fault } from '../../common/errors.ts';
-import { isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import { isMeshPort, needsPublishedPort, portKey } from '../../model/ports.ts';
 import type { EndpointSpec, PortConfig } from '../../model/spec.ts';
 import { publishedPorts } from '../../spec/ports.ts';
 import type { View } from '../../store/view.ts';
@@ -14,7 +14,7 @@ export function checkPortConflicts(
   ownId: string,
 ): void {
   for (const port of endpoint?.Ports ?? []) {
-    if (isOpen(port)) continue;
+    if (needsPublishedPort(port)) continue;
     const key = portKey(port);
     for (const service of view.where('service', 'port', key)) {
       if (service.id === ownId) continue;

@@ -70,8 +70,8 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
       },
     });
   }
-  const kept = before?.disabled && withoutRemoved(view, before.disabled);
-  const spec = serviceSpec(service?.spec ?? kept ?? defaultProxySpec, body);
+  const savedSpec = before?.disabled && withoutRemoved(view, before.disabled);
+  const spec = serviceSpec(service?.spec ?? savedSpec ?? defaultProxySpec, body);
   if (service === undefined)
     add(...serviceCreate.decide(draft, { ...ctx, newId: () => id }, { spec }).changes);
   else if (!sameData(spec, service.spec))
@@ -158,8 +158,8 @@ export const proxyDisable: Command = command('proxy.disable', {}, (view) => {
   const service = proxyServiceOf(view);
   if (service === undefined) throw new Fault('FailedPrecondition', 'the proxy is not enabled');
   const { id, spec } = service;
-  const kept = patchOf('proxy', proxyId, { disabled: spec });
-  return { changes: [kept, { op: 'delete', kind: 'service', id }], result: { id } };
+  const saveSpec = patchOf('proxy', proxyId, { disabled: spec });
+  return { changes: [saveSpec, { op: 'delete', kind: 'service', id }], result: { id } };
 });
 
 /** Retries a hostname's failed certificate order at once. Throws while the CA's rate limit lasts. */

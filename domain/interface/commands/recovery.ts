@@ -8,7 +8,7 @@ import {
 } from '../../model/recovery.ts';
 import { requireNoDrill } from '../../volumes/recovery/drill.ts';
 import { accessOf, storageDigest } from '../../volumes/recovery/repository.ts';
-import { isAble, withVerification } from '../../volumes/recovery/verification.ts';
+import { canRunVerification, withVerification } from '../../volumes/recovery/verification.ts';
 import { requireSchedule } from '../../volumes/recovery/volume-labels.ts';
 import { shellWord } from '../../common/shell.ts';
 import { defaultKeep, isKeepRule, keepForm, keepRulesIn } from '../../spec/labels/backup.ts';
@@ -168,7 +168,7 @@ export const homeVerify: Command = command(
   (view, ctx, { id, check, node }) => {
     const home = requireHome(view, id);
     repositorySecret(view, secretOfBackups(view, id, ''));
-    if (node && !isAble(view.node(node)))
+    if (node && !canRunVerification(view.node(node)))
       throw refuse(`node ${hostOfNode(view, node)} is not active`);
     if (check && !volumeUses(view).has(id))
       throw refuse(`a check needs a service that mounts volume ${id}, whose image it starts`);

@@ -17,9 +17,9 @@ import {
   currentOf,
   fetchingOf,
   historyOf,
-  holderOf,
+  blockingReleaseOf,
   isGood,
-  listedOf,
+  numberedReleasesOf,
   queueOf,
   ranWell,
   releasesOf,
@@ -34,7 +34,7 @@ import { checkDirectoriesOf, pathReports } from '../../volumes/discovery/directo
 import { coveredVolumeWarnings } from '../../volumes/discovery/switched-volumes.ts';
 import { type Command, command, type Decision, field } from './command.ts';
 import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
-import { begin, type Submitter, shortText } from './releases/begin.ts';
+import { beginRelease, type Submitter, shortText } from './releases/begin.ts';
 import { checkSecrets } from './releases/check-secrets.ts';
 import { Deploy, nameIn } from './releases/deploy.ts';
 import { Draft } from './releases/draft.ts';
@@ -57,7 +57,10 @@ function waitersBefore(view: View, stack: string, key: string | undefined, now: 
 }
 
 function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
-  const [holder, [first]] = [holderOf(view, stack, now), waitersBefore(view, stack, key, now)];
+  const [holder, [first]] = [
+    blockingReleaseOf(view, stack, now),
+    waitersBefore(view, stack, key, now),
+  ];
   const busy = (why: string) =>
     daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`, 'stack-busy');
   if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
@@ -65,7 +68,10 @@ function requireTurn(view: View, { id: stack, key }: Submitter, now: number): vo
 }
 
 /** Returns the response to a request that was sent again because its outcome was unknown, or undefined if the request is new. */
-function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
+function responseToRepeat(
+  view: View,
+  { id: stack, key, fetched }: Submitter,
+): Decision | undefined {
   // The release may have been applied or replaced since its images were fetched.
   if (fetched)
     return fetchingOf(view, stack)?.id === fetched ? undefined : { changes: [], result: {} };
@@ -77,7 +83,7 @@ function repeated(view: View, { id: stack, key, fetched }: Submitter): Decision 
  * Returns the content and the release number to which a failed release rolls back.
  * If the release replaces an unfinished one, that is what ran before the unfinished one, and not its half-applied state.
  */
-function wayBackOf(view: View, replaced: Release | undefined, current: Release | undefined) {
+function rollbackBaseOf(view: View, replaced: Release | undefined, current: Release | undefined) {
   if (replaced?.work?.before)
     return { stable: replaced.work.before, returnsTo: replaced.returnsTo };
   const good = replaced && historyOf(view, replaced.stack).findLast(ranWell);
@@ -102,7 +108,7 @@ export const releaseSubmit: Command = command(
     if (stackOf({ [stackLabel]: stack }) === undefined)
       throw invalid('the name of a stack has 1 to 63 letters, digits, dashes or underscores');
     if (body.services.length === 0) throw invalid('a release needs at least one service');
-    const known = repeated(view, body);
+    const known = responseToRepeat(view, body);
     if (known) return known;
     if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
     const draft = new Draft(view, ctx);
@@ -119,13 +125,15 @@ export const releaseSubmit: Command = command(
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
     for (const service of deployed) refuseForeignVolumes(view, service);
-    const kept = deployed.flatMap((service) => keptTaskWarning(draft.view, service) ?? []);
+    const heldTaskWarnings = deployed.flatMap(
+      (service) => keptTaskWarning(draft.view, service) ?? [],
+    );
     const suggested = quorumSuggestions(draft.view, deployed);
     // clients print a deploy's warnings as they are, as the docker CLI does
     for (const line of [
       ...checkDirectoriesOf(draft.view, deployed, body.reports),
       ...deployed.flatMap((service) => coveredVolumeWarnings(view, service)),
-      ...kept,
+      ...heldTaskWarnings,
       ...suggested,
     ])
       draft.warnings.push(`Warning: ${line}`);
@@ -144,7 +152,7 @@ export const releaseSubmit: Command = command(
       isGood(current) &&
       recorded.length === 0 &&
       [found, content].every((one) => isSameContent(one, current.content));
-    const { stable, returnsTo } = wayBackOf(view, unfinished, current);
+    const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
     const work = {
       isDetached: body.detach === true && !before,
@@ -159,7 +167,7 @@ export const releaseSubmit: Command = command(
       ...compact({ commit: shortText(body.commit), returnsTo }),
       ...(isRepeat && { isRepeat }),
     };
-    return begin(view, body, { command: 'release.submit', draft, own, steps });
+    return beginRelease(view, body, { command: 'release.submit', draft, own, steps });
   },
 );
 
@@ -200,7 +208,7 @@ export const releaseWait: Command = command(
     const place = { key, until: now + waiting.ms };
     const queue = own ? known.with(known.indexOf(own), place) : [...known, place];
     const isFresh = own && own.until - now > (waiting.ms * 2) / 3;
-    const holder = holderOf(view, stack, now);
+    const holder = blockingReleaseOf(view, stack, now);
     return {
       changes: newest && !isFresh ? [patchOf('release', newest.id, { queue })] : [],
       result: { ahead, ...(holder && { release: holder.number, author: authorOf(holder) }) },
@@ -219,12 +227,15 @@ export const releaseAttend: Command = command(
   },
 );
 
-export function numbered(view: View, stack: string, number: number): Release {
-  const history = listedOf(view, stack);
+export function requireRelease(view: View, stack: string, number: number): Release {
+  const history = numberedReleasesOf(view, stack);
   const found = history.find((one) => one.number === number);
   if (found) return found;
-  const kept = history.map((one) => one.number).join(', ') || 'none';
-  throw daemonFault('NotFound', `stack ${stack} has no release ${number}; its releases: ${kept}`);
+  const numbers = history.map((one) => one.number).join(', ') || 'none';
+  throw daemonFault(
+    'NotFound',
+    `stack ${stack} has no release ${number}; its releases: ${numbers}`,
+  );
 }
 
 /**
@@ -266,7 +277,7 @@ export function rollbackOf(
   const target =
     to === undefined
       ? current && defaultTargetOf(draft, current, recorded)
-      : (known ?? numbered(draft.view, stack, to));
+      : (known ?? requireRelease(draft.view, stack, to));
   if (target === undefined)
     throw daemonFault(
       'FailedPrecondition',
@@ -304,7 +315,7 @@ export const releaseRollback: Command = command(
   'release.rollback',
   { ...releaseOperations['release.rollback'].request, via: field.text, fetched: field.text },
   (view, ctx, body) => {
-    const known = repeated(view, body);
+    const known = responseToRepeat(view, body);
     if (known) return known;
     const { target, draft, steps, content, isEmpty } = rollbackOf(
       view,
@@ -324,6 +335,6 @@ export const releaseRollback: Command = command(
       ...compact({ commit: target.commit, isRepeat }),
     };
     const given = isEmpty ? { ...body, ignoreImages: true } : body;
-    return begin(view, given, { command: 'release.rollback', draft, own, steps });
+    return beginRelease(view, given, { command: 'release.rollback', draft, own, steps });
   },
 );

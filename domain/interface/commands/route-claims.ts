@@ -1,5 +1,5 @@
 /** Decides whether a service may have the proxy routes (hostname and path) that its labels claim. */
-import { checkRouteRights } from '../clients/route-rights.ts';
+import { checkRoutePermissions } from '../clients/route-permissions.ts';
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import type { Service } from '../../model/objects.ts';
@@ -34,12 +34,12 @@ export function claimRoutes(
     );
   if (own.length > 0 && !sameData(own, old)) {
     const all = routesOf(view);
-    checkRouteRights(view, sender, { own, old }, all);
+    checkRoutePermissions(view, sender, { own, old }, all);
     for (const claim of own) {
-      const had = old.find(({ key }) => key === claim.key);
+      const previous = old.find(({ key }) => key === claim.key);
       const others = (all.get(claim.host) ?? []).filter(({ service }) => service.id !== before?.id);
-      checkSecrets(view, spec, claim, had);
-      const isLate = had === undefined && isTakenInStack(spec, claim, others);
+      checkSecrets(view, spec, claim, previous);
+      const isLate = previous === undefined && isTakenInStack(spec, claim, others);
       if (isLate) lateClaims.push({ route: claim.key, at: now });
       checkCertificate(spec, claim, own, others);
     }
@@ -50,11 +50,16 @@ export function claimRoutes(
   return (before?.lateClaims ?? lateClaims.length > 0) ? { lateClaims } : {};
 }
 
-function checkSecrets(view: View, spec: ServiceSpec, claim: Claim, had: Claim | undefined): void {
+function checkSecrets(
+  view: View,
+  spec: ServiceSpec,
+  claim: Claim,
+  previous: Claim | undefined,
+): void {
   const { secret, secretId, auth } = claim;
-  if (secret !== had?.secret && secret !== undefined && secretId === undefined)
+  if (secret !== previous?.secret && secret !== undefined && secretId === undefined)
     throw invalid(`label ${routeLabel(claim.name, 'certificate')}: secret ${secret} not found`);
-  const users = auth === undefined || auth === had?.auth ? [] : usersOf(view, spec, auth);
+  const users = auth === undefined || auth === previous?.auth ? [] : usersOf(view, spec, auth);
   if (typeof users === 'string') throw invalid(`label ${routeLabel(claim.name, 'auth')}: ${users}`);
 }
 
@@ -68,11 +73,11 @@ function isTakenInStack(
   others: readonly Route[],
 ): boolean {
   const rivals = others.filter((other) => other.path === path);
-  const stranger = rivals.find((other) => !isOfStack(spec, other));
-  if (stranger === undefined) return rivals.length > 0;
+  const outsider = rivals.find((other) => !isOfStack(spec, other));
+  if (outsider === undefined) return rivals.length > 0;
   throw new Fault(
     'AlreadyExists',
-    `route ${host}${path} is already in use by service ${stranger.service.spec.Name}; choose another ${httpLabels.host} or ${httpLabels.path}`,
+    `route ${host}${path} is already in use by service ${outsider.service.spec.Name}; choose another ${httpLabels.host} or ${httpLabels.path}`,
   );
 }
 

@@ -36,7 +36,7 @@ import { newServiceName } from '../../spec/name.ts';
 import { checkOutageLabel } from '../../spec/labels/outage.ts';
 import { portBindingsIn } from '../../spec/labels/publish.ts';
 import { checkQuorumLabel } from '../../spec/labels/quorum.ts';
-import { checkScaleLabels, scaleRuleOf, takesSentLoad } from '../../spec/labels/scale.ts';
+import { checkScaleLabels, scaleRuleOf, takesPushedMetric } from '../../spec/labels/scale.ts';
 import { checkSchedule } from '../../spec/labels/schedule.ts';
 import { checkServiceSpec, convertServiceSpec } from '../../spec/service.ts';
 import { checkTmpfsLabel } from '../../spec/labels/tmpfs.ts';
@@ -230,7 +230,7 @@ function rolledBack(
 }
 
 /** Rolls a service back to an earlier spec. A job does not run again. */
-export function restoredTo(
+export function restoreServiceSpec(
   view: View,
   ctx: CommandContext,
   service: Service,
@@ -256,7 +256,12 @@ export function restoredTo(
 }
 
 /** Brings a removed service back under its ID, to which its anonymous volumes belong. A job does not run. */
-export function recreated(view: View, ctx: CommandContext, id: string, spec: ServiceSpec): Change {
+export function recreateService(
+  view: View,
+  ctx: CommandContext,
+  id: string,
+  spec: ServiceSpec,
+): Change {
   checkConnections(view, spec, undefined);
   checkDependencies(view, spec);
   checkClientLabel(view, spec);
@@ -344,8 +349,8 @@ export const serviceMove: Command = command(
       throw new Fault('FailedPrecondition', `service ${service.spec.Name} is being updated`);
     if (moving.length > limits.movesMax)
       throw new Fault('InvalidArgument', `more than ${limits.movesMax} tasks at a time`);
-    const isOther = moving.find((task) => view.task(task)?.serviceId !== id);
-    if (isOther !== undefined) throw objectNotFound('task', isOther);
+    const foreignTask = moving.find((task) => view.task(task)?.serviceId !== id);
+    if (foreignTask !== undefined) throw objectNotFound('task', foreignTask);
     const fields = { moving, updateStatus: undefined, scaled: service.scaled };
     return { changes: [withFields(service, fields, ctx.now)], result: {} };
   },
@@ -384,12 +389,12 @@ export interface SentLoad {
 /** Accepts a custom autoscaling metric and returns it as `SentLoad`. It changes no state, because the leader keeps metrics in memory. */
 export const serviceLoad: Command = command(
   'service.load',
-  { id: field.id, load: field.figure },
+  { id: field.id, load: field.nonNegative },
   (view, _ctx, body) => {
     const result: SentLoad = { id: body.id, load: body.load };
     const { spec } = view.service(result.id) ?? {};
     if (spec === undefined) throw objectNotFound('service', result.id);
-    if (!takesSentLoad(spec.Labels))
+    if (!takesPushedMetric(spec.Labels))
       throw daemonFault(
         'FailedPrecondition',
         `service ${spec.Name} does not autoscale on a pushed metric: set the labels natswarm.scale.target and natswarm.scale.max, without natswarm.scale.url`,

@@ -51,7 +51,7 @@ export const volumeRemove: Command = command(
   (view, _ctx, body) => {
     const { id, spec, publications } = existing('volume', body.id, view.get('volume', body.id));
     if (body.force) {
-      const user = [...view.where('task', 'volume', id)].find((task) => mayReport(view, task));
+      const user = [...view.where('task', 'volume', id)].find((task) => isOnLiveNode(view, task));
       if (user !== undefined)
         throw new Fault(
           'FailedPrecondition',
@@ -67,5 +67,5 @@ export const volumeRemove: Command = command(
   },
 );
 
-const mayReport = (view: View, { nodeId }: Task): boolean =>
+const isOnLiveNode = (view: View, { nodeId }: Task): boolean =>
   (view.node(nodeId)?.status.state ?? 'down') !== 'down';

@@ -70,19 +70,21 @@ function mismatchIn({ types = [], services, stacks }: EventFilter): string | und
  * Returns an error message if the filter selects events that the client may not receive, because it would wait for them forever.
  * @param permitted The patterns of the events that the client may receive.
  */
-export function unheardIn(
+export function forbiddenEventsError(
   { types = [], services = [], stacks = [] }: EventFilter,
-  heard: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],
+  permitted: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],
 ): string | undefined {
-  const kinds = heard.flatMap(({ kind, stack, name }) =>
+  const kinds = permitted.flatMap(({ kind, stack, name }) =>
     stack === '*' && name === '*' ? kind : scopedKinds,
   );
   const type = types.find(
     (one) => one !== gap && !kinds.some((kind) => kind === '*' || kind === kindOf(one)),
   );
-  const service = services.find((one) => !heard.some(({ name }) => name === '*' || name === one));
+  const service = services.find(
+    (one) => !permitted.some(({ name }) => name === '*' || name === one),
+  );
   const stack = stacks.find(
-    (one) => !heard.some((own) => own.name === '*' && (own.stack === '*' || own.stack === one)),
+    (one) => !permitted.some((own) => own.name === '*' && (own.stack === '*' || own.stack === one)),
   );
   const part = type ?? ((service ?? stack) && `the events of ${service ?? stack}`);
   return part && `this client may not receive ${part}: it needs a permission such as "read"`;

@@ -98,10 +98,10 @@ function unknownFields(
   ];
   for (const { key, place } of others.slice(0, effect === 'destroy' ? undefined : warningsMax)) {
     const unknown = key.slice(0, nameLengthMax);
-    const meant = fieldMeant(unknown, absent);
-    const hint = meant && `; did you mean "${meant}"${place && ', outside it'}?`;
+    const suggested = suggestField(unknown, absent);
+    const hint = suggested && `; did you mean "${suggested}"${place && ', outside it'}?`;
     // without the misspelt field, the operation could hit other data than the client means
-    if (!isLenient || (meant !== undefined && effect === 'destroy'))
+    if (!isLenient || (suggested !== undefined && effect === 'destroy'))
       throw daemonFault(
         'InvalidArgument',
         `${name} has no field ${quote(unknown)}${place}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
@@ -112,6 +112,6 @@ function unknownFields(
 }
 
 /** Finds the field that an unknown name probably means: with another case, one typo or a suffix, such as `Node` or `snapshotId`. */
-const fieldMeant = (name: string, fields: readonly string[]): string | undefined =>
+const suggestField = (name: string, fields: readonly string[]): string | undefined =>
   nearest(name, fields, 1) ??
   fields.find((one) => one.length > 3 && name.toLowerCase().startsWith(one.toLowerCase()));

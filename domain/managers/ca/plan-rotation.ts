@@ -38,8 +38,8 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
   const { rootRotation, formerRoots } = cluster;
   if (rootRotation === undefined && formerRoots === undefined) return { changes: [], renew: [] };
   const wanted = ctx.ca.issuerOf(wantedRootPem(cluster));
-  const behind = [...view.list('node')].filter((node) => isBehind(cluster, node, wanted));
-  if (behind.length > 0) return nextBatch(behind, ctx.now);
+  const unrenewed = [...view.list('node')].filter((node) => needsRenewal(cluster, node, wanted));
+  if (unrenewed.length > 0) return nextBatch(unrenewed, ctx.now);
   const endsAt = (rootRotation?.startedAt ?? 0) + limits.clientRenewalMs;
   if (hasClients(view) && ctx.now < endsAt)
     return {
@@ -49,7 +49,7 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
       reasons: [{ kind: 'clients-renewing' }],
     };
   return {
-    ...(rootRotation === undefined ? forget(cluster, ctx) : finish(cluster, ctx)),
+    ...(rootRotation === undefined ? dropFormerRoots(cluster, ctx) : finish(cluster, ctx)),
     renew: [],
   };
 }
@@ -58,14 +58,14 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
  * Reports whether the node still needs a certificate of the wanted root.
  * After a cancelled rotation, nodes that have never reported a certificate do not count.
  */
-const isBehind = (cluster: Cluster, node: Node, wanted: IssuerId): boolean =>
+const needsRenewal = (cluster: Cluster, node: Node, wanted: IssuerId): boolean =>
   !hasIssuer(node, wanted) &&
   (cluster.rootRotation !== undefined || node.description?.tls !== undefined);
 
 /** Selects the nodes that renew in this round. Each round takes the next batch, so nodes that fail to renew do not block the others. */
-function nextBatch(behind: readonly Node[], now: number): RotationPlan {
+function nextBatch(unrenewed: readonly Node[], now: number): RotationPlan {
   const { rotationBatchNodesMax: size, rotationRoundMs } = limits;
-  const ids = behind
+  const ids = unrenewed
     .filter(({ status }) => status.state === 'ready')
     .map(({ id }) => id)
     .sort(compareText);
@@ -76,7 +76,7 @@ function nextBatch(behind: readonly Node[], now: number): RotationPlan {
     changes: [],
     renew: ids.slice(first, first + size),
     wakeAt: (round + 1) * rotationRoundMs,
-    reasons: [{ kind: 'nodes-renewing', count: behind.length }],
+    reasons: [{ kind: 'nodes-renewing', count: unrenewed.length }],
   };
 }
 
@@ -92,8 +92,8 @@ function finish({ id, rootRotation }: Cluster, ctx: RotationContext): Plan {
 }
 
 /** Removes the roots of cancelled rotations after a while: a node may have got a certificate just before. */
-function forget({ id, formerRoots = [] }: Cluster, { now }: RotationContext): Plan {
-  const endsAt = Math.max(...formerRoots.map((r) => r.retiredAt)) + limits.formerRootKeptMs;
+function dropFormerRoots({ id, formerRoots = [] }: Cluster, { now }: RotationContext): Plan {
+  const endsAt = Math.max(...formerRoots.map((r) => r.retiredAt)) + limits.formerRootRetentionMs;
   if (now < endsAt) return { changes: [], wakeAt: endsAt };
   const change: Change = { op: 'patch', kind: 'cluster', id, fields: { formerRoots: undefined } };
   return { changes: [change] };

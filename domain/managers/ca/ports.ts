@@ -37,7 +37,7 @@ export interface CaTools {
   /** Signs `certPem` as an intermediate of `signer`; returns undefined if that fails. */
   crossSign(signer: RootMaterial, certPem: string): string | undefined;
   /** Reports whether one of the external CAs at these URLs responds with a certificate of this root. */
-  externalAnswers(rootPem: string, urls: readonly string[]): boolean;
+  externalResponds(rootPem: string, urls: readonly string[]): boolean;
   /** Has an external CA with the key of `rootPem` sign the new root as an intermediate. Returns undefined if that fails. */
   externalCrossSign(
     rootPem: string,
@@ -47,7 +47,7 @@ export interface CaTools {
 }
 
 /** The tools that need no external CA. */
-export type LocalCaTools = Omit<CaTools, 'externalAnswers' | 'externalCrossSign'>;
+export type LocalCaTools = Omit<CaTools, 'externalResponds' | 'externalCrossSign'>;
 
 /** The claim that a rejoining node signs. It cannot be reused for another node, cluster, key or attempt. */
 export interface RejoinClaim {

@@ -45,15 +45,15 @@ export function renewalOf(
 
 /** Returns the time at which a certificate is renewed because of its age. */
 export const renewAt = (held: Validity, random: number): number =>
-  atShare(held, lifeShare.least + random * (lifeShare.most - lifeShare.least));
+  timeAtFraction(held, lifeShare.least + random * (lifeShare.most - lifeShare.least));
 
 /** Returns the time after which an unrenewed certificate needs an operator's attention, because many attempts have failed. */
-export const renewBy = (held: Validity): number => atShare(held, lifeShare.late);
+export const renewBy = (held: Validity): number => timeAtFraction(held, lifeShare.late);
 
 export type Validity = Pick<HeldCertificate, 'notBefore' | 'notAfter'>;
 
 /** Returns the time at which this fraction of the certificate's lifetime has passed. */
-function atShare({ notBefore, notAfter }: Validity, share: number): number {
+function timeAtFraction({ notBefore, notAfter }: Validity, share: number): number {
   const issuedAt = notBefore + backdateMs;
   // An external CA may backdate less, or not at all.
   const from = issuedAt < notAfter ? issuedAt : notBefore;

@@ -18,7 +18,7 @@ export interface CaContext {
 }
 
 /** The inputs of one decision: the cluster, the request, and the present and desired root certificates in canonical form. */
-interface Case {
+interface RotationInput {
   readonly cluster: Cluster;
   readonly request: CaRequest;
   readonly ctx: CaContext;
@@ -38,74 +38,74 @@ export function caAfter(cluster: Cluster, request: CaRequest, ctx: CaContext): C
   if (desired === '' && request.signingCert.trim() !== '')
     throw invalid('could not parse the desired CA certificate');
   const present = ctx.ca.normalize(cluster.rootCa.certPem);
-  const it: Case = { cluster, request, ctx, present, desired };
+  const input: RotationInput = { cluster, request, ctx, present, desired };
   if (cluster.rootCa.keyPem === '') {
-    if (desired === present && request.signingKey !== '') return keyBroughtBack(it);
-    requireExternalCa(it, present, 'current');
+    if (desired === present && request.signingKey !== '') return withRestoredKey(input);
+    requireExternalCa(input, present, 'current');
   }
-  return desired === '' ? afterNoCertificate(it) : afterCertificate(it);
+  return desired === '' ? afterNoCertificate(input) : afterCertificate(input);
 }
 
 const stateOf = ({ rootCa, rootRotation, formerRoots }: Cluster): CaState =>
   compact({ rootCa, rootRotation, formerRoots });
 
-const urlsFor = ({ request, present, ctx }: Case, rootPem: string): readonly string[] =>
+const urlsFor = ({ request, present, ctx }: RotationInput, rootPem: string): readonly string[] =>
   externalUrls(request.externalCas, rootPem, present, ctx.ca.normalize);
 
-function requireExternalCa(it: Case, rootPem: string, which: string): void {
-  const urls = urlsFor(it, rootPem);
-  if (urls.length === 0 || !it.ctx.ca.externalAnswers(rootPem, urls))
+function requireExternalCa(input: RotationInput, rootPem: string, which: string): void {
+  const urls = urlsFor(input, rootPem);
+  if (urls.length === 0 || !input.ctx.ca.externalResponds(rootPem, urls))
     throw invalid(
       `there must be at least one valid, reachable external CA corresponding to the ${which} CA certificate`,
     );
 }
 
 /** Adds the key of a root that only external CAs had. Certificates stay valid. */
-function keyBroughtBack(it: Case): CaState {
-  const read = it.ctx.ca.readRoot(it.desired, it.request.signingKey);
+function withRestoredKey(input: RotationInput): CaState {
+  const read = input.ctx.ca.readRoot(input.desired, input.request.signingKey);
   if (!read.ok) throw new Fault('Unknown', read.text);
-  return settled(it, read.keyPem);
+  return keepPresentRoot(input, read.keyPem);
 }
 
-function afterNoCertificate(it: Case): CaState {
-  const { cluster, request, ctx } = it;
+function afterNoCertificate(input: RotationInput): CaState {
+  const { cluster, request, ctx } = input;
   if (request.forceRotate !== (cluster.spec.CAConfig.ForceRotate ?? 0))
-    return begun(it, ctx.ca.newRoot());
+    return beginRotation(input, ctx.ca.newRoot());
   const { rootRotation } = cluster;
   if (rootRotation !== undefined && rootRotation.keyPem === '')
-    requireExternalCa(it, ctx.ca.normalize(rootRotation.certPem), 'next');
+    requireExternalCa(input, ctx.ca.normalize(rootRotation.certPem), 'next');
   return stateOf(cluster);
 }
 
-function afterCertificate(it: Case): CaState {
-  const { cluster, request, ctx, desired, present } = it;
+function afterCertificate(input: RotationInput): CaState {
+  const { cluster, request, ctx, desired, present } = input;
   const read = ctx.ca.readRoot(desired, request.signingKey);
   if (!read.ok) throw invalid(read.text);
   if (read.certificates !== 1)
     throw invalid('the desired CA certificate cannot contain multiple certificates');
   if (read.notAfter < ctx.now + yearMs) throw invalid('CA certificate expires too soon');
-  if (read.keyPem === '') requireExternalCa(it, desired, 'desired');
-  if (desired === present) return settled(it, read.keyPem);
+  if (read.keyPem === '') requireExternalCa(input, desired, 'desired');
+  if (desired === present) return keepPresentRoot(input, read.keyPem);
   // Chains with two certificates of one key do not verify. Swarm compares the keys' texts; other texts may be the same key.
   if (read.issuer.publicKey === ctx.ca.issuerOf(present).publicKey)
     throw invalid('Cannot update to a cert with an identical key');
   const { rootRotation } = cluster;
   if (rootRotation !== undefined && ctx.ca.normalize(rootRotation.certPem) === desired)
     return { ...stateOf(cluster), rootRotation: { ...rootRotation, keyPem: read.keyPem } };
-  return begun(it, { certPem: desired, keyPem: read.keyPem });
+  return beginRotation(input, { certPem: desired, keyPem: read.keyPem });
 }
 
 /** Keeps the present root with this key, and cancels a running rotation. */
-function settled({ cluster, ctx }: Case, keyPem: string): CaState {
+function keepPresentRoot({ cluster, ctx }: RotationInput, keyPem: string): CaState {
   const formerRoots = formerRootsOf(cluster, ctx, cluster.rootCa.certPem);
   return compact({ rootCa: { ...cluster.rootCa, keyPem }, formerRoots });
 }
 
-function begun(it: Case, root: RootMaterial): CaState {
-  const { cluster, ctx } = it;
+function beginRotation(input: RotationInput, root: RootMaterial): CaState {
+  const { cluster, ctx } = input;
   const rootRotation: RootRotation = {
     ...root,
-    crossSignedPem: crossSigned(it, root),
+    crossSignedPem: crossSigned(input, root),
     startedAt: ctx.now,
   };
   const formerRoots = formerRootsOf(cluster, ctx, root.certPem);
@@ -113,14 +113,14 @@ function begun(it: Case, root: RootMaterial): CaState {
 }
 
 /** Cross-signs the new root with the present root, which all nodes trust, and never with that of a running rotation. */
-function crossSigned(it: Case, root: RootMaterial): string {
-  const { cluster, ctx, present } = it;
+function crossSigned(input: RotationInput, root: RootMaterial): string {
+  const { cluster, ctx, present } = input;
   const { rootCa } = cluster;
   let pem: string | undefined;
   if (rootCa.keyPem !== '') pem = ctx.ca.crossSign(rootCa, root.certPem);
   else if (root.keyPem === '')
     throw invalid('rotating from one external CA to a different external CA is not supported');
-  else pem = ctx.ca.externalCrossSign(present, urlsFor(it, present), root);
+  else pem = ctx.ca.externalCrossSign(present, urlsFor(input, present), root);
   if (pem === undefined)
     throw new Fault('Internal', 'unable to generate a cross-signed certificate for root rotation');
   return pem;
@@ -134,9 +134,11 @@ function formerRootsOf(
 ): readonly FormerRoot[] | undefined {
   const { rootRotation, formerRoots = [] } = cluster;
   const ended = rootRotation === undefined ? [] : [rootRotation.certPem];
-  const kept = formerRoots.filter(({ certPem }) => certPem !== wanted && !ended.includes(certPem));
+  const retained = formerRoots.filter(
+    ({ certPem }) => certPem !== wanted && !ended.includes(certPem),
+  );
   const all = [
-    ...kept,
+    ...retained,
     ...ended
       .filter((certPem) => certPem !== wanted)
       .map((certPem) => ({ certPem, retiredAt: now })),

@@ -28,7 +28,7 @@ const pauseMsMax = 60_000;
 /** Attempts are forgotten when the log has had no stall for this much longer than their pause. */
 const calmMs = 3_000;
 /** A slow server is given this multiple of its response time to finish its work. */
-const patienceFactor = 5;
+const slowServerFactor = 5;
 
 const pauseAfter = (attempts: number): number => pausesMs[attempts] ?? pauseMsMax;
 
@@ -67,7 +67,10 @@ export function serverResponded(
   if (tookMs < slowMs) return backoff;
   return {
     ...backoff,
-    notBefore: Math.max(backoff.notBefore, now + Math.min(patienceFactor * tookMs, ownElectionMs)),
+    notBefore: Math.max(
+      backoff.notBefore,
+      now + Math.min(slowServerFactor * tookMs, ownElectionMs),
+    ),
     stall: backoff.stall === 'new' ? 'new' : 'slow',
   };
 }

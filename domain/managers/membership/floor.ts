@@ -1,7 +1,12 @@
 /** Enforces the floor, which is the feature level of the previous natswarm version. No decision runs on a swarm or node below it. */
 import { ingressFor } from '../../orchestration/allocator/ingress.ts';
 import { Fault } from '../../common/errors.ts';
-import { floorLevel, isBelowFloor, levelBefore, levelOf } from '../../store/format/levels.ts';
+import {
+  floorLevel,
+  isBelowFloor,
+  levelOfUnversioned,
+  levelOf,
+} from '../../store/format/levels.ts';
 import type { Cluster } from '../../model/objects.ts';
 import type { NodeRole } from '../../model/spec.ts';
 import { type Change, patchNode, patchOf } from '../../store/changes.ts';
@@ -22,7 +27,11 @@ export function requireFloor(view: View): void {
 }
 
 /** Refuses a joining node whose feature level is too low for this role. Only versions below the floor report no level. */
-export function requireJoinLevel(cluster: Cluster, role: NodeRole, level = levelBefore): void {
+export function requireJoinLevel(
+  cluster: Cluster,
+  role: NodeRole,
+  level = levelOfUnversioned,
+): void {
   const needed = role === 'manager' ? Math.max(levelOf(cluster), floorLevel) : floorLevel;
   if (level >= needed) return;
   throw new Fault(
@@ -37,13 +46,13 @@ export function requireJoinLevel(cluster: Cluster, role: NodeRole, level = level
  */
 export function liftToFloor(view: View, { newId }: Pick<Context, 'newId'>): readonly Change[] {
   const cluster = view.cluster();
-  const doubted = [...view.list('node')]
+  const unconfirmedNodes = [...view.list('node')]
     .filter(({ status, description }) => status.state === 'ready' && isBelowFloor(description))
     .map(({ id, status }) => patchNode(id, { status: { ...status, state: 'unknown' } }));
-  if (cluster === undefined || !isBelowFloor(cluster)) return doubted;
+  if (cluster === undefined || !isBelowFloor(cluster)) return unconfirmedNodes;
   return [
     ...(levelOf(cluster) < ingressLevel ? ingressFor(view, newId) : []),
     patchOf('cluster', cluster.id, { featureLevel: floorLevel }),
-    ...doubted,
+    ...unconfirmedNodes,
   ];
 }

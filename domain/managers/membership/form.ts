@@ -21,20 +21,20 @@ export const isClosed = (view: View, generation: number): boolean =>
   (view.cluster()?.log?.next?.generation ?? 0) > generation;
 
 /** Returns the present clustered generation, or the one that will begin with a second manager. */
-export function upcoming(view: View): LogForm {
+export function clusteredGeneration(view: View): LogForm {
   const next = view.cluster()?.log?.next;
   const { generation, form } = next ?? formOf(view);
   return { generation: form === 'several' ? generation : generation + 1, form: 'several' };
 }
 
 /** The generation and the last record that a manager reports. */
-interface Told {
+interface ReportedPosition {
   readonly generation: number;
   readonly index: number;
 }
 
 /** Sorts managers' reports, the newest generation and record first, because a manager that was left behind reports an old generation. */
-export const bestInformedFirst = <T extends { readonly offer: Told }>(
+export const bestInformedFirst = <T extends { readonly offer: ReportedPosition }>(
   found: readonly T[],
 ): readonly T[] =>
   [...found].sort(({ offer: a }, { offer: b }) => b.generation - a.generation || b.index - a.index);
@@ -47,7 +47,7 @@ export const placedManagers = (view: View): readonly PlacedManager[] =>
   [...view.managers()].filter(isPlaced);
 
 /** Reports whether the manager is leaving the log. Once begun, this completes, and a node that is promoted again gets a new membership. */
-export const isGoing = ({ spec, manager }: PlacedManager): boolean =>
+export const isLeaving = ({ spec, manager }: PlacedManager): boolean =>
   spec.Role === 'worker' || manager.leaving === true;
 
 /** Reports whether the node counts for majorities. */
@@ -55,10 +55,10 @@ export const isVoter = (node: Node): boolean =>
   node.manager !== undefined && node.manager.joining !== true;
 
 /** Reports whether this manager is leaving while another voter stays, which should then take over as the leader. */
-export const leavesLead = (view: View, self: string): boolean => {
+export const shouldYieldLeadership = (view: View, self: string): boolean => {
   const placed = placedManagers(view);
-  const isToGo = placed.some((node) => node.id === self && isGoing(node));
-  return isToGo && placed.some((node) => isVoter(node) && !isGoing(node));
+  const isSelfLeaving = placed.some((node) => node.id === self && isLeaving(node));
+  return isSelfLeaving && placed.some((node) => isVoter(node) && !isLeaving(node));
 };
 
 /** What a manager's server must know about another one. */

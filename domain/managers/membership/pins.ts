@@ -11,20 +11,21 @@ export type PinnedKeys = Pick<Node, 'pins' | 'pinsSeenAt'>;
  */
 export function pinsAfter(
   { pins = [], pinsSeenAt = {} }: PinnedKeys,
-  asked: string,
+  requested: string,
   held: string | undefined,
   now: number,
 ): PinnedKeys | undefined {
   // with its first certificate as a manager, the node has no connections between servers yet
   const current =
-    held === undefined || held === asked || pins.length === 0 ? [asked] : [held, asked];
+    held === undefined || held === requested || pins.length === 0 ? [requested] : [held, requested];
   const isRecent = (pin: string, ms: number): boolean => now - (pinsSeenAt[pin] ?? 0) < ms;
-  const kept = [...pins.filter((pin) => !current.includes(pin)), ...current];
-  const isSame = kept.length === pins.length && kept.every((pin, i) => pin === pins[i]);
-  if (isSame && current.every((pin) => isRecent(pin, limits.formerKeyKeptMs / 2))) return undefined;
-  const former = kept
+  const ordered = [...pins.filter((pin) => !current.includes(pin)), ...current];
+  const isSame = ordered.length === pins.length && ordered.every((pin, i) => pin === pins[i]);
+  if (isSame && current.every((pin) => isRecent(pin, limits.formerKeyRetentionMs / 2)))
+    return undefined;
+  const former = ordered
     .slice(0, -current.length)
-    .filter((pin) => isRecent(pin, limits.formerKeyKeptMs));
+    .filter((pin) => isRecent(pin, limits.formerKeyRetentionMs));
   const next = [...former.slice(current.length - limits.pinnedKeysMax), ...current];
   return {
     pins: next,

@@ -4,9 +4,9 @@ import type { Reason } from '../../model/reason.ts';
 import type { View } from '../../store/view.ts';
 import {
   formOf,
-  isGoing,
+  isLeaving,
   isVoter,
-  leavesLead,
+  shouldYieldLeadership,
   type PlacedManager,
   placedManagers,
 } from './form.ts';
@@ -74,20 +74,20 @@ export function planMembers(view: View, self: string, survey: LogSurvey | undefi
   const { form, closed } = formOf(view);
   if (closed) return none;
   const placed = placedManagers(view);
-  const going = placed.filter(isGoing);
-  const staying = placed.filter((node) => !isGoing(node));
-  if (leavesLead(view, self)) return { step: 'yield' };
-  const isToGo = going.some(({ id }) => id === self);
-  if (isToGo && staying.length === 0) return none;
+  const going = placed.filter(isLeaving);
+  const staying = placed.filter((node) => !isLeaving(node));
+  if (shouldYieldLeadership(view, self)) return { step: 'yield' };
+  const isSelfLeaving = going.some(({ id }) => id === self);
+  if (isSelfLeaving && staying.length === 0) return none;
   // no manager leaves before the one that takes over can vote
-  const leaving = isToGo ? [] : going;
+  const leaving = isSelfLeaving ? [] : going;
   return form === 'alone'
-    ? planAlone(self, staying, leaving)
-    : planSeveral(view, self, staying, leaving, survey);
+    ? planStandalone(self, staying, leaving)
+    : planClustered(view, self, staying, leaving, survey);
 }
 
 /** Plans the next step for a standalone log. */
-function planAlone(
+function planStandalone(
   self: string,
   staying: readonly PlacedManager[],
   [going]: readonly PlacedManager[],
@@ -97,7 +97,7 @@ function planAlone(
 }
 
 /** Plans the next step for a clustered log: first it removes unknown servers and leaving managers, then it adjusts the replicas. */
-function planSeveral(
+function planClustered(
   view: View,
   self: string,
   staying: readonly PlacedManager[],
@@ -109,11 +109,11 @@ function planSeveral(
   if (unknown !== undefined) return { step: 'forget', server: unknown.peer };
   const left = survey.servers.find(({ nodeId }) => nodeId !== '' && isGone(view, nodeId));
   if (left !== undefined) return wait({ kind: 'log-server-stopping', node: left.nodeId });
-  const letGo = inOrder(going, survey).map((node): MemberStep => {
+  const departures = inOrder(going, survey).map((node): MemberStep => {
     const others = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
     return others.length === 1 ? { step: 'close', form: 'alone' } : planDeparture(node, survey);
   });
-  const [first, ...more] = letGo;
+  const [first, ...more] = departures;
   if (first !== undefined && first.step !== 'wait') return first;
   // a step that waits may only be waiting for the removal of another server
   const next = more.find(({ step: each }) => each === 'mark-leaving' || each === 'forget') ?? first;
@@ -126,8 +126,8 @@ function planSeveral(
 
 /** Adapts the number of copies. Servers that are offline keep theirs until they return or are demoted. */
 function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep {
-  const keepers = servers.filter(({ online, copy }) => online || copy !== 'none').length;
-  const count = Math.min(replicasMax, keepers);
+  const eligibleCount = servers.filter(({ online, copy }) => online || copy !== 'none').length;
+  const count = Math.min(replicasMax, eligibleCount);
   if (count === replicas) return none;
   if (unsettledUp !== undefined) return waitSettled(unsettledUp);
   // the number only falls after servers have left
@@ -176,7 +176,7 @@ const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
   servers.every(({ nodeId }) => nodeId !== '' && nodeId !== id);
 
 /** Explains why the node's server does not have the log yet; returns '' if it has. */
-export function lacksCopy(survey: LogSurvey, nodeId: string): string {
+export function missingReplicaReason(survey: LogSurvey, nodeId: string): string {
   const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
   if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
   if (own.copy === 'current' || own.hasAllRecords === true) return '';

@@ -24,24 +24,24 @@ export interface OwnDisk {
 }
 
 /** The number of starts that a disk stores. */
-export const startsKept = 64;
+export const startsRetained = 64;
 
 export const isStart = ({ number, id }: { number?: unknown; id?: unknown }): boolean =>
   Number.isSafeInteger(number) && (number as number) > 0 && /^[0-9a-f]{1,64}$/.test(String(id));
 
 /** Returns the evidence that the disk was rolled back, because others have seen a newer state of it, or undefined if there is none. */
-export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | undefined {
+export function rollbackEvidence(own: OwnDisk, seen: DiskMark | undefined): string | undefined {
   const last = own.starts.at(-1);
   if (seen === undefined || last === undefined) return undefined;
   if (seen.number > last.number)
-    return older(
+    return rollbackText(
       `they saw server start ${seen.number}, but the disk ends at start ${last.number - 1}`,
     );
   const known = own.starts.find(({ number }) => number === seen.number);
   if (known !== undefined && known.id !== seen.id)
-    return older(`they saw server start ${seen.number} with a different ID`);
-  if (own.kept !== undefined && own.kept < seen.kept && !hasGoneOver(own, seen))
-    return older(`they saw record ${seen.kept}, but the journal ends at ${own.kept}`);
+    return rollbackText(`they saw server start ${seen.number} with a different ID`);
+  if (own.kept !== undefined && own.kept < seen.kept && !isInLaterGeneration(own, seen))
+    return rollbackText(`they saw record ${seen.kept}, but the journal ends at ${own.kept}`);
   return undefined;
 }
 
@@ -49,16 +49,16 @@ export function whyOlder(own: OwnDisk, seen: DiskMark | undefined): string | und
  * Reports whether the disk is in a later generation of the log than others have seen.
  * Its journal may then be shorter without being older, because a manager that joins a generation starts with an empty one.
  */
-const hasGoneOver = ({ generation }: OwnDisk, seen: DiskMark): boolean =>
+const isInLaterGeneration = ({ generation }: OwnDisk, seen: DiskMark): boolean =>
   seen.generation !== undefined && generation > seen.generation;
 
-const older = (seen: string): string =>
+const rollbackText = (seen: string): string =>
   `other managers have seen a newer state of this disk (${seen})`;
 
 /** Merges a new report about a disk with the known one. A newer start replaces it. */
-export function laterMark(seen: DiskMark | undefined, told: DiskMark): DiskMark {
-  if (seen === undefined || told.number > seen.number) return told;
-  if (told.number < seen.number || told.id !== seen.id) return seen;
-  const [before = 0, now = 0] = [seen.generation, told.generation];
-  return now > before || (now === before && told.kept > seen.kept) ? told : seen;
+export function laterMark(seen: DiskMark | undefined, reported: DiskMark): DiskMark {
+  if (seen === undefined || reported.number > seen.number) return reported;
+  if (reported.number < seen.number || reported.id !== seen.id) return seen;
+  const [before = 0, now = 0] = [seen.generation, reported.generation];
+  return now > before || (now === before && reported.kept > seen.kept) ? reported : seen;
 }

@@ -46,7 +46,7 @@ function variablesIn(lines: readonly EnvLine[], read: (raw: string) => string): 
  * Reports whether an unencoded `#`, `/` or `?` cuts the URL's login short. These characters end the host, so the part of the login
  * before them would become the host. An HTTP path or query may legitimately contain `@`.
  */
-const hasCutLogin = (url: string): boolean =>
+const hasTruncatedLogin = (url: string): boolean =>
   /^smtps?:\/\/[^#/?]*[#/?].*@/i.test(url) || /^https?:\/\/[^#/?]*#.*@/i.test(url);
 const encodeLogin =
   'the login in the URL has special characters. Percent-encode them: # is %23, / is %2F, ? is %3F, % is %25';
@@ -100,7 +100,7 @@ export function destinationIn(text: string, given?: TargetType): Destination {
   const variables = variablesIn(envLines(checkedText(text, 'the secret')), envValue);
   const url = variables.get('URL') ?? '';
   const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
-  if (hasCutLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
+  if (hasTruncatedLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
   return destinationFrom(variables, given);
 }
 
@@ -108,7 +108,7 @@ export function destinationIn(text: string, given?: TargetType): Destination {
  * Returns the variables as natswarm 0.1 parsed them, because the receiver may depend on those values.
  * Returns undefined if a later version added the target, or if 0.1 could not use this text.
  */
-function earlierReading(text: string, { type, syntax }: Reader): Variables | undefined {
+function legacyVariables(text: string, { type, syntax }: Reader): Variables | undefined {
   if (syntax !== undefined) return undefined;
   try {
     // for 0.1, a lone CR did not end a comment
@@ -124,8 +124,8 @@ function earlierReading(text: string, { type, syntax }: Reader): Variables | und
 
 /** Parses the secret of an existing target, in the syntax of the version that added the target. */
 export function destinationFor(text: string, target: Reader): Destination {
-  const earlier = earlierReading(text, target);
-  return earlier ? destinationFrom(earlier, target.type) : destinationIn(text, target.type);
+  const legacy = legacyVariables(text, target);
+  return legacy ? destinationFrom(legacy, target.type) : destinationIn(text, target.type);
 }
 
 export function secretText(view: View, secret: string): string {
@@ -143,20 +143,21 @@ const commentWarnings = (text: string): readonly string[] =>
         `a comment or extra space is read as a part of ${name}, because natswarm 0.1 added this target. Delete it from the secret, or quote the whole value to keep it`,
     );
 
-const loginWarnings = (url = ''): readonly string[] => (hasCutLogin(url) ? [encodeLogin] : []);
+const loginWarnings = (url = ''): readonly string[] =>
+  hasTruncatedLogin(url) ? [encodeLogin] : [];
 
 /** Returns warnings about values that a target added by natswarm 0.1 probably misreads. */
 export function targetWarnings(view: View, target: AlertTarget): readonly string[] {
   const [found] = view.where('secret', 'name', target.secret.toLowerCase());
   const text = dataText(found?.spec.Data ?? '');
-  const earlier = earlierReading(text, target);
-  return earlier ? [...commentWarnings(text), ...loginWarnings(earlier.get('URL'))] : [];
+  const legacy = legacyVariables(text, target);
+  return legacy ? [...commentWarnings(text), ...loginWarnings(legacy.get('URL'))] : [];
 }
 
 /** Returns warnings for whoever adds a target or updates its secret. Throws if the target cannot use the text. */
 export function checkSecret(text: string, target: Reader): readonly string[] {
   const { type, url, signingKey } = destinationFor(text, target);
-  const isLiteral = earlierReading(text, target) !== undefined;
+  const isLiteral = legacyVariables(text, target) !== undefined;
   const warnings = [...(isLiteral ? commentWarnings(text) : []), ...loginWarnings(url)];
   if (type === 'webhook' && !signingKey.startsWith('whsec_'))
     warnings.push(

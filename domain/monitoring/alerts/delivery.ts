@@ -41,16 +41,16 @@ const alertsPerMessage = 5;
 /** The most deferred messages per target, which is enough for all open alerts. The oldest one is dropped first. */
 export const deferredMax = limits.alertsOpenMax / alertsPerMessage;
 
-const beside = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
+const without = (some: readonly Alert[], others: readonly Alert[]): readonly Alert[] =>
   some.filter(({ id }) => !others.some((other) => other.id === id));
 
 /** Reports whether the alert describes an event rather than a state. No resolution is sent for an event. */
 const isEvent = ({ kind }: Alert): boolean => kind === 'release-failed';
 
 /** Returns a message with alerts that have fired or resolved since the target's last message, or undefined if there are none. */
-function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
-  const resolved = beside(told, open).filter((alert) => !isEvent(alert));
-  const firing = beside(open, told);
+function unsentMessageFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
+  const resolved = without(told, open).filter((alert) => !isEvent(alert));
+  const firing = without(open, told);
   // Firing alerts go first, so that an outage that passes to another alert never looks resolved, unless `told` is at its limit.
   const isFiring =
     firing.length > 0 && (resolved.length === 0 || told.length < limits.alertsOpenMax);
@@ -61,14 +61,14 @@ function newsFor({ told }: AlertTarget, open: readonly Alert[]): Message | undef
 }
 
 /** Returns the key by which attempts are counted. It changes with the open alerts, so each change gives a failing target new attempts. */
-const occasionOf = (message: Message, open: readonly Alert[]): string =>
+const retryKeyOf = (message: Message, open: readonly Alert[]): string =>
   `${message.id} ${open.at(-1)?.id}`;
 
 /** Returns the deferred mails, without the alerts whose resolution was sent meanwhile, because they would arrive after it. */
 const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMessage[] =>
   deferred.flatMap((one) => {
-    const ended = beside(one.alerts, told).filter((alert) => !isEvent(alert));
-    const alerts = one.status === 'firing' ? beside(one.alerts, ended) : one.alerts;
+    const ended = without(one.alerts, told).filter((alert) => !isEvent(alert));
+    const alerts = one.status === 'firing' ? without(one.alerts, ended) : one.alerts;
     return alerts.length > 0 ? { ...one, alerts } : [];
   });
 
@@ -87,32 +87,32 @@ export function messageFor(
   if (test?.isDone === false) return { id: `test-${test.id}`, status: 'test', alerts: [] };
   if (type === 'heartbeat')
     return isBeatDue ? { id: 'heartbeat', status: 'heartbeat', alerts: [] } : undefined;
-  const news = newsFor(target, open);
+  const unsent = unsentMessageFor(target, open);
   // New messages go before deferred ones, so that one recipient's full mailbox does not delay the others.
-  if (news === undefined) return deferredOf(target).find(({ retryAt }) => now >= retryAt);
-  if (failure === undefined) return news;
+  if (unsent === undefined) return deferredOf(target).find(({ retryAt }) => now >= retryAt);
+  if (failure === undefined) return unsent;
   const isExhausted =
-    failure.messageId === occasionOf(news, open) && failure.attempts >= attemptsMax;
-  return isExhausted || now < failure.retryAt ? undefined : news;
+    failure.messageId === retryKeyOf(unsent, open) && failure.attempts >= attemptsMax;
+  return isExhausted || now < failure.retryAt ? undefined : unsent;
 }
 
 /** Records which recipients still lack a mail, after an attempt that others have accepted, or after a retry. */
 function withRecipients(
   target: AlertTarget,
-  { id, status, alerts, recipients: asked }: Message,
+  { id, status, alerts, recipients: retried }: Message,
   { error, refused = [] }: Delivery,
   now: number,
 ): AlertTarget {
   const temporary = refused.filter(isTemporary);
   const permanent = refused.filter((one) => !isTemporary(one));
   const hasFailedForAll = error !== undefined && refused.length === 0;
-  const recipients = hasFailedForAll ? (asked ?? []) : temporary.map((one) => one.id);
+  const recipients = hasFailedForAll ? (retried ?? []) : temporary.map((one) => one.id);
   const cause = hasFailedForAll ? error : refusalText(temporary);
   const before = deferredOf(target);
   const attempts = (before.find((one) => one.id === id)?.attempts ?? 0) + 1;
   const deferred = before.filter((one) => one.id !== id);
   // a retry says nothing about the recipients that it has left out
-  let undelivered = asked ? target.undelivered : undefined;
+  let undelivered = retried ? target.undelivered : undefined;
   if (permanent.length > 0) undelivered = refusalText(permanent);
   // a test is not repeated: its user has seen the result
   if (recipients.length > 0 && (status === 'firing' || status === 'resolved')) {
@@ -129,7 +129,7 @@ function withRecipients(
 }
 
 /** Returns the target with the result of one delivery attempt recorded. */
-function delivered(
+function withDeliveryResult(
   target: AlertTarget,
   open: readonly Alert[],
   message: Message,
@@ -146,8 +146,8 @@ function delivered(
     ? target.test && compact({ ...target.test, isDone: true, error })
     : target.test;
   if (error === undefined) {
-    const ended = [...alerts, ...beside(told, open).filter(isEvent)];
-    const known = [...beside(told, ended), ...(status === 'firing' ? alerts : [])];
+    const ended = [...alerts, ...without(told, open).filter(isEvent)];
+    const known = [...without(told, ended), ...(status === 'firing' ? alerts : [])];
     // only the first of a series of heartbeats is written to the state
     const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
     const accepted = compact({ ...target, test, told: known, sentAt, failure: undefined });
@@ -155,7 +155,7 @@ function delivered(
   }
   // the same failure would add a record to the state every minute
   if (status === 'heartbeat' && failure?.error === error) return target;
-  const messageId = occasionOf(message, open);
+  const messageId = retryKeyOf(message, open);
   const attempts = failure?.messageId === messageId ? failure.attempts + 1 : 1;
   // the target may ask for a longer pause, but cannot silence the swarm for more than an hour
   const pauseMs = Math.max(
@@ -184,5 +184,5 @@ export const withResults = (
 ): readonly AlertTarget[] =>
   targets.map((target) => {
     const sent = results.find(({ name }) => name === target.name);
-    return sent ? delivered(target, open, sent.message, sent.result, now) : target;
+    return sent ? withDeliveryResult(target, open, sent.message, sent.result, now) : target;
   });

@@ -22,7 +22,7 @@ function withoutOutput(view: View, text: string): string {
 }
 
 /** Returns the effects (problems caused by another) whose titles fit into their cause's alert. The others need alerts of their own. */
-export function nameable(effects: readonly Problem[]): readonly Problem[] {
+export function listableEffects(effects: readonly Problem[]): readonly Problem[] {
   let length = 0;
   return effects.filter(
     (one) => one.ids.length <= 1 && (length += titleOf(one).length + 2) < lengthMax.effects,
@@ -38,14 +38,14 @@ export function alertOf(
 ): Alert {
   const { kind, severity, since, why, alertText = why, subjects, next } = problem;
   const titles = listed(effects.map(titleOf), effects.length);
-  const also = effects.length > 0 ? ` As a result, ${titles}.` : '';
+  const effectsText = effects.length > 0 ? ` As a result, ${titles}.` : '';
   return {
     id: textDigest(`${subjects.join()} ${now}`).toString(36),
     kind,
     severity: effects.some((one) => one.severity === 'critical') ? 'critical' : severity,
     title: printableLine(titleOf(problem).slice(0, lengthMax.title)),
     text: printableLine(
-      withoutTokens(withoutOutput(view, alertText)).slice(0, lengthMax.text) + also,
+      withoutTokens(withoutOutput(view, alertText)).slice(0, lengthMax.text) + effectsText,
     ),
     next: printableLine(next),
     since,

@@ -20,7 +20,7 @@ import type { View } from '../../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../../common/task-state.ts';
 import { shortenedInTests } from '../../common/test-waits.ts';
 import { activeBackupOf } from '../../volumes/backups/backup.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 
 /**
@@ -37,7 +37,7 @@ export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
 /** How long a task has to run before its service counts as recovered, ms. */
 const probationMs = shortenedInTests(60_000);
 
-function parts(subject: string): readonly [noun: string, id: string] {
+function splitSubject(subject: string): readonly [noun: string, id: string] {
   const at = subject.indexOf('/');
   return [subject.slice(0, at), subject.slice(at + 1)];
 }
@@ -48,8 +48,8 @@ const isFirstStart = (view: View, service: Service, now: number): boolean =>
     const task = currentIn(slot);
     if (task === undefined || isWorking(view, slot, now)) return true;
     const isNew = !task.replaces && !task.byUpdate && task.runningAt === undefined;
-    const isOnItsWay = isNodeUp(view, task.nodeId) || awaitedBy(task, view) !== undefined;
-    return isNew && isOnItsWay && isWanted(task.desired);
+    const isStarting = isNodeUp(view, task.nodeId) || awaitedBy(task, view) !== undefined;
+    return isNew && isStarting && isWanted(task.desired);
   });
 
 /** Reports whether the service was just deployed or scaled, or waits for the backup or the move of a volume. */
@@ -66,7 +66,7 @@ function isBusy(view: View, service: Service, since: number): boolean {
 /** Returns how long routine work may cause the problem without an alert, in ms, or undefined if there is no such work. */
 export function graceOf(view: View, problem: Problem, now: number): number | undefined {
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
-  const nodes = [...subjects, ...causes].map(parts).filter(([noun]) => noun === 'node');
+  const nodes = [...subjects, ...causes].map(splitSubject).filter(([noun]) => noun === 'node');
   // a reboot pauses a node until its running jobs have ended
   if (
     (kind === 'jobs-blocked' || kind === 'run-missed') &&
@@ -89,7 +89,7 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
 }
 
 /** Reports whether a run of the job is in progress. The next run hides the last one's failure, but does not resolve it. */
-function isAtWork(view: View, job: Service): boolean {
+function isJobRunning(view: View, job: Service): boolean {
   if (!isJob(job) || jobRunOf(job) === 0) return false;
   const run = presentSlots(view, job).flatMap(({ tasks }) => tasks);
   return (
@@ -114,7 +114,7 @@ function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number)
  * @param kind The kind of the subject's last problem.
  */
 export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
-  const [noun, id] = parts(subject);
+  const [noun, id] = splitSubject(subject);
   // a drain silences a node, but does not bring it back
   if (noun === 'node' || noun === 'network-failing')
     return view.node(id) !== undefined && !isNodeUp(view, id);
@@ -122,7 +122,7 @@ export function isUndecided(view: View, subject: string, kind: string, now: numb
   const service = view.service(id);
   if (service === undefined) return false;
   if (noun === 'update') return isActive(service);
-  if (noun === 'job-failed' || noun === 'backup-failed') return isAtWork(view, service);
+  if (noun === 'job-failed' || noun === 'backup-failed') return isJobRunning(view, service);
   if (noun !== 'service' && noun !== 'down') return false;
   const isLoop = kind === 'tasks-failing';
   const slots = slotsInUse(view, service);
@@ -147,7 +147,7 @@ function endingOfService(
 }
 
 function endingOfSubject(view: View, subject: string, now: number): string | undefined {
-  const [noun, id] = parts(subject);
+  const [noun, id] = splitSubject(subject);
   if (noun === 'node' || noun === 'network-failing')
     return view.node(id) ? undefined : 'The node was removed.';
   if (noun === 'data-path-blocked')
@@ -161,7 +161,7 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
   if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id), now);
   if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
   if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
-  const home = [...view.list('home')].find((one) => `volume ${volumeWord(one.id)}` === id);
+  const home = [...view.list('home')].find((one) => `volume ${volumeDisplayName(one.id)}` === id);
   const isBack = (home ? homesOf(home) : []).some(
     ({ state, nodeId }) => state === 'live' && isNodeUp(view, nodeId),
   );

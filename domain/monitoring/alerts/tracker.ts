@@ -3,7 +3,7 @@ import type { Alert, PendingSubject } from '../../model/alerting.ts';
 import type { Problem } from '../problems/problem.ts';
 import type { View } from '../../store/view.ts';
 import { shortenedInTests } from '../../common/test-waits.ts';
-import { alertOf, nameable } from './describe.ts';
+import { alertOf, listableEffects } from './describe.ts';
 import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
 /**
@@ -16,7 +16,7 @@ export const waitMs = {
   gone: shortenedInTests(20_000),
 } as const;
 /** How much of the limit of open alerts is reserved for critical ones. */
-const reserved = 10;
+const reservedForCritical = 10;
 
 /** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
 interface Sighting {
@@ -63,11 +63,11 @@ function coveredBy(
  */
 export class AlertTracker {
   readonly #sightings = new Map<string, Sighting>();
-  #lookedAt = 0;
+  #checkedAt = 0;
 
   /** Takes over an earlier leader's pending subjects, before the first check. An entry older than the longest delay is stale. */
   resume(pending: readonly PendingSubject[], now: number): void {
-    if (this.#lookedAt > 0) return;
+    if (this.#checkedAt > 0) return;
     for (const { subject, kind, since } of pending)
       if (now - since < plannedMs.unstarted)
         this.#sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
@@ -104,8 +104,9 @@ export class AlertTracker {
       .filter(({ subjects }) => subjects.length > 0)
       .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#earliest(one, 'since')) }));
     for (const alert of this.#due(view, fresh, now)) {
-      const room = limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reserved);
-      if (open.length < room) open.push(alert);
+      const capacity =
+        limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reservedForCritical);
+      if (open.length < capacity) open.push(alert);
     }
     return open;
   }
@@ -131,13 +132,13 @@ export class AlertTracker {
     for (const subject of sightings.keys())
       if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
         sightings.delete(subject);
-    this.#lookedAt = now;
+    this.#checkedAt = now;
   }
 
   /** Reports whether the subject has had no problem for `ms`. A check must have found none: a long gap between checks proves nothing. */
   #isOver(subject: string, now: number, ms: number): boolean {
     const { lastAt = Number.NEGATIVE_INFINITY } = this.#sightings.get(subject) ?? {};
-    return lastAt < this.#lookedAt && now - lastAt >= ms;
+    return lastAt < this.#checkedAt && now - lastAt >= ms;
   }
 
   /** Returns the alert without its recovered subjects and effects, or an empty list if it is resolved. */
@@ -157,7 +158,9 @@ export class AlertTracker {
   /** Returns the alerts that are due. A problem that results from another new one is listed in that one's alert. */
   #due(view: View, fresh: readonly Dated[], now: number): readonly Alert[] {
     const effectsOf = (cause: Problem): readonly Problem[] =>
-      nameable(fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))));
+      listableEffects(
+        fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))),
+      );
     const due = fresh.filter((one) => this.#isDue(view, one, now));
     const explained = new Set(fresh.flatMap(effectsOf));
     const roots = due.filter((one) => !explained.has(one));

@@ -86,7 +86,7 @@ export async function* merged(sources: readonly Lines[]): AsyncGenerator<readonl
       batch = [];
       length = 0;
     }
-    if (hasNext || (await oldest.refill())) heap.grown();
+    if (hasNext || (await oldest.refill())) heap.siftTop();
     else heap.drop();
   }
 }

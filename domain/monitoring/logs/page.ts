@@ -29,7 +29,7 @@ export const piecesMax = 256;
 /** Collects one page of a task's log, from the lines that the engine sends for a place. */
 export class LogPage {
   readonly #from: LogPlace | undefined;
-  readonly #room: number;
+  readonly #maxBytes: number;
   readonly #markOf = marker();
   #read: ReadLine[];
   /** The page's range in `#read`. It has an end once it is full. */
@@ -43,11 +43,11 @@ export class LogPage {
    * @param maxBytes The size of the page. The first line always fits.
    * @param earlier The lines before the tail that the reader has requested.
    */
-  constructor(from: LogPlace | undefined, room: number, earlier: readonly ReadLine[] = []) {
+  constructor(from: LogPlace | undefined, maxBytes: number, earlier: readonly ReadLine[] = []) {
     this.#read = [...earlier];
     this.#start = earlier.length;
     this.#from = from;
-    this.#room = room;
+    this.#maxBytes = maxBytes;
   }
 
   /** The lines that were read before the page's first one. */
@@ -105,7 +105,7 @@ export class LogPage {
     }
     this.#bytes += line.bytes;
     // A reader that sends no mark continues behind a time. So a full page ends before its newest line, unless that is its first.
-    if (this.#bytes > this.#room && this.#read.length > this.#start)
+    if (this.#bytes > this.#maxBytes && this.#read.length > this.#start)
       this.#end ??= this.#start + (newestIn(this.lines) || this.lines.length);
     this.#read.push(line);
     if (!this.isMore) return true;

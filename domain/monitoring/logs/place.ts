@@ -20,7 +20,7 @@ const timeLengthMax = 35;
  * are always requested, and removed again unless the client wants them.
  */
 export class LogPosition {
-  readonly #asked: LogQuery;
+  readonly #requested: LogQuery;
   /** The last line that was read from each stream. */
   readonly #last = new Map<LogChunk['stream'], Last>();
   /** Lines to skip after an interruption; undefined when there are none. */
@@ -29,25 +29,25 @@ export class LogPosition {
   /** All lines before this time of the node have arrived, ms. */
   #caughtUpAt: number | undefined;
 
-  constructor(asked: LogQuery) {
-    this.#asked = asked;
+  constructor(requested: LogQuery) {
+    this.#requested = requested;
   }
 
   /** Returns the options for the next request to the engine, and expects its response. */
   begin(): LogQuery {
-    const asked = { ...this.#asked, timestamps: true };
+    const requested = { ...this.#requested, timestamps: true };
     if (this.#first === undefined) {
-      if (this.#caughtUpAt === undefined) return asked;
+      if (this.#caughtUpAt === undefined) return requested;
       return {
-        ...asked,
+        ...requested,
         tail: 'all',
-        since: latest(asked.since, BigInt(this.#caughtUpAt) * 1_000_000n),
+        since: latest(requested.since, BigInt(this.#caughtUpAt) * 1_000_000n),
       };
     }
     const newest = newestOf(this.#lastTimes);
     const lasts = new Map([...this.#last].map(([stream, last]) => [stream, { ...last }]));
     this.#repeated = { lasts, until: newest + disorderNanos };
-    return { ...asked, tail: 'all', since: latest(asked.since, newest - disorderNanos) };
+    return { ...requested, tail: 'all', since: latest(requested.since, newest - disorderNanos) };
   }
 
   /**
@@ -58,8 +58,8 @@ export class LogPosition {
     const newest = newestOf(this.#lastTimes);
     const recent = this.#lastTimes.filter((time) => time > newest - disorderNanos);
     const oldest = recent.reduce((a, b) => (a < b ? a : b));
-    const since = latest(this.#asked.since, oldest - shortOverlapNanos);
-    return { ...this.#asked, timestamps: true, tail: 'all', since };
+    const since = latest(this.#requested.since, oldest - shortOverlapNanos);
+    return { ...this.#requested, timestamps: true, tail: 'all', since };
   }
 
   /** Reports whether a response that begins with this line skips no unread line. */
@@ -73,7 +73,7 @@ export class LogPosition {
 
   /** Records that the node began to read at `at`, by its own clock. */
   opened(at: number): void {
-    if (this.#asked.tail === '0') this.#caughtUpAt ??= at;
+    if (this.#requested.tail === '0') this.#caughtUpAt ??= at;
   }
 
   /** Records that there were no lines up to `at`, by the node's clock. */
@@ -89,7 +89,7 @@ export class LogPosition {
     const last = this.#last.get(stream);
     if (last?.time === time) last.count += 1;
     else this.#last.set(stream, { time, count: 1 });
-    return { stream, data: this.#asked.timestamps ? data : data.subarray(time.length + 1) };
+    return { stream, data: this.#requested.timestamps ? data : data.subarray(time.length + 1) };
   }
 
   #isRepeated(stream: LogChunk['stream'], text: string): boolean {
@@ -139,7 +139,7 @@ export function logNanosOf(time: string): bigint {
 /** Returns the later of the requested time and `nanos`, in the engine's format. */
 function latest(since: string, nanos: bigint): string {
   const [, seconds = '0', decimals = ''] = /^\+?(\d+)(?:\.(\d{1,9}))?$/.exec(since) ?? [];
-  const asked = BigInt(seconds) * 1_000_000_000n + BigInt(decimals.padEnd(9, '0'));
-  const from = asked > nanos ? asked : nanos;
+  const requested = BigInt(seconds) * 1_000_000_000n + BigInt(decimals.padEnd(9, '0'));
+  const from = requested > nanos ? requested : nanos;
   return `${from / 1_000_000_000n}.${String(from % 1_000_000_000n).padStart(9, '0')}`;
 }

@@ -11,14 +11,14 @@ const earlierBytesMax = (piecesMax + 2) * pieceBytes;
  */
 export class LogTail {
   readonly #tail: number;
-  readonly #room: number;
+  readonly #maxBytes: number;
   readonly #first: ReadLine[] = [];
   #count = 0;
   #bytes = 0;
 
-  constructor(tail: number, room: number) {
+  constructor(tail: number, maxBytes: number) {
     this.#tail = tail;
-    this.#room = room;
+    this.#maxBytes = maxBytes;
   }
 
   /** Returns the number of lines to request from the engine. */
@@ -28,7 +28,7 @@ export class LogTail {
 
   /** Adds a line from the engine, and returns whether more may follow. */
   add(line: ReadLine): boolean {
-    if (this.#bytes <= earlierBytesMax + this.#room) this.#first.push(line);
+    if (this.#bytes <= earlierBytesMax + this.#maxBytes) this.#first.push(line);
     this.#bytes += line.bytes;
     this.#count += 1;
     return this.#count < this.searched;
@@ -36,7 +36,7 @@ export class LogTail {
 
   firstPage(): LogPage {
     const start = Math.max(0, this.#count - this.#tail);
-    const page = new LogPage(undefined, this.#room, this.#first.slice(0, start));
+    const page = new LogPage(undefined, this.#maxBytes, this.#first.slice(0, start));
     for (const line of this.#first.slice(start)) if (!page.add(line)) break;
     return page;
   }

@@ -4,7 +4,7 @@ import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { claimsOf } from '../../orchestration/volume-placement/claims.ts';
 import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { pinnedPathsOf } from '../../orchestration/volume-placement/host-paths.ts';
 import { conditionOf, onNode } from '../../orchestration/volume-placement/notices.ts';
 import { volumeSubject } from './problem.ts';
@@ -32,7 +32,7 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
   );
   for (const home of homes)
     for (const copy of homesOf(home)) {
-      const [word, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
+      const [word, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
       if (copy.mark && condition === undefined)
         return {
@@ -54,5 +54,5 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
   const unclear = homes.find(
     (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),
   );
-  return unclear && { text: `a node that can use volume ${volumeWord(unclear.id)}` };
+  return unclear && { text: `a node that can use volume ${volumeDisplayName(unclear.id)}` };
 }

@@ -1,4 +1,4 @@
-import { roomOf } from '../../common/disk-room.ts';
+import { freeSpaceLevelOf } from '../../common/disk-space.ts';
 import { majorityOf } from '../../common/majority.ts';
 import { isVoter, placedManagers } from '../../managers/membership/form.ts';
 import type { View } from '../../store/view.ts';
@@ -31,7 +31,7 @@ export function clusterProblems(
       since,
       why: `${neededManagers(view)} Containers keep running, but nothing can be changed or replaced.`,
     });
-  if (disk !== undefined && roomOf(disk, 'enough') !== 'enough')
+  if (disk !== undefined && freeSpaceLevelOf(disk, 'enough') !== 'enough')
     problems.push({
       kind: 'disk-low',
       name: 'This manager',
@@ -39,13 +39,18 @@ export function clusterProblems(
       next: 'natswarm doctor',
       why: `${Math.round(disk.free / 2 ** 20)} MiB available for the state directory. Free up disk space, or the swarm will reject new services.`,
     });
-  return certificates === undefined ? problems : [...problems, ...ending(certificates, now)];
+  return certificates === undefined
+    ? problems
+    : [...problems, ...certificateProblems(certificates, now)];
 }
 
 /** How long before its end the root certificate should be replaced, ms: each node needs a new certificate then. */
 const rootNoticeMs = 90 * 86_400_000;
 
-function ending({ endsAt, renewBy, rootEndsAt }: CertificateTimes, now: number): readonly Found[] {
+function certificateProblems(
+  { endsAt, renewBy, rootEndsAt }: CertificateTimes,
+  now: number,
+): readonly Found[] {
   const problems: Found[] = [];
   if (now >= renewBy)
     problems.push({

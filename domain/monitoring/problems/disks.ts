@@ -1,4 +1,4 @@
-import { consumers, lackOf } from '../../model/engine-disk.ts';
+import { diskConsumers, lackOf } from '../../model/engine-disk.ts';
 import type { DiskUsage, EngineDisk, LowDisk } from '../../model/disks.ts';
 import { hostOfNode } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
@@ -14,14 +14,14 @@ const sizeText = (bytes: number): string =>
   bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 
 function usageText(usage: DiskUsage, isAlert: boolean): string {
-  const largest = (Object.keys(consumers) as (keyof DiskUsage)[])
-    .map((key) => ({ words: consumers[key], bytes: usage[key] ?? 0 }))
+  const largest = (Object.keys(diskConsumers) as (keyof DiskUsage)[])
+    .map((key) => ({ words: diskConsumers[key], bytes: usage[key] ?? 0 }))
     .filter(({ bytes }) => bytes >= 2 ** 20)
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, 3)
     .map(({ words: [name, remedy], bytes }) => {
       // a leftover copy may have data that exists nowhere else
-      const step = isAlert && name === consumers.leftovers[0] ? 'natswarm volume ls' : remedy;
+      const step = isAlert && name === diskConsumers.leftovers[0] ? 'natswarm volume ls' : remedy;
       return `${name}, ${sizeText(bytes)} (${step})`;
     });
   return largest.length > 0
@@ -29,7 +29,7 @@ function usageText(usage: DiskUsage, isAlert: boolean): string {
     : 'Run docker system df on that node.';
 }
 
-function roomText(name: string, { free, size, inodes, freeInodes }: EngineDisk): string {
+function freeSpaceText(name: string, { free, size, inodes, freeInodes }: EngineDisk): string {
   const files = inodes > 0 ? `, and ${freeInodes} of ${inodes} inodes` : '';
   return `${name} has ${sizeText(free)} of ${sizeText(size)} free${files}.`;
 }
@@ -51,7 +51,7 @@ export const diskProblems = (view: View): readonly Found[] =>
     const low = disksIn(lowDisk).filter(({ disk }) => !lowDisk.imageStore || lackOf(disk, true));
     const text = (isAlert: boolean): string =>
       low
-        .map(({ name, disk, usage }) => `${roomText(name, disk)} ${usageText(usage, isAlert)}`)
+        .map(({ name, disk, usage }) => `${freeSpaceText(name, disk)} ${usageText(usage, isAlert)}`)
         .join(' ');
     return {
       kind: 'disk-low',

@@ -1,7 +1,7 @@
 import { limits } from '../../common/limits.ts';
 import { isDown } from '../../model/node-state.ts';
 import type { Service, Task } from '../../model/objects.ts';
-import { isAssigned, isOnItsWay } from '../../model/task-phase.ts';
+import { isAssigned, awaitsContainer } from '../../model/task-phase.ts';
 import { missingBuildOf } from '../../orchestration/planners/job-builds.ts';
 import { placeholderTask } from '../../orchestration/planners/new-task.ts';
 import { shellWord } from '../../common/shell.ts';
@@ -49,7 +49,7 @@ function lostBuild(template: Service): Finding | undefined {
 
 function isStuck(task: Task, places: PlaceSearch, now: number): boolean {
   const { status, meta } = task;
-  if (!isOnItsWay(task)) return false;
+  if (!awaitsContainer(task)) return false;
   if (isAssigned(task))
     return status.reason === 'build-missing' || now - meta.updatedAt >= stuckMs.assigned;
   const waitsForJobs = (): boolean => places.hasJobs && !places.obstacleBesideJobs(task);

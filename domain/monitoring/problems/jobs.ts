@@ -13,7 +13,7 @@ import {
   lastFailure,
 } from '../../orchestration/planners/failure.ts';
 import { counted } from '../../common/words.ts';
-import { patienceMs, type Found } from './problem.ts';
+import { problemGraceMs, type Found } from './problem.ts';
 
 /** A job's first failure is reported after this time, even if the attempts since are too slow for a restart loop, ms. */
 const retriedMs = 180_000;
@@ -41,16 +41,18 @@ export function retriedJobProblems(view: View, job: Service, now: number): reado
 export function jobProblems(view: View, service: Service, now: number): readonly Found[] {
   const slots = presentSlots(view, service);
   const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
-  const given = failed.flatMap(({ tasks }) => tasks).sort((a, b) => a.status.at - b.status.at);
-  const failure = lastFailure(given);
-  const last = failure ?? (isGlobal(service) ? undefined : given.at(-1));
-  const about = { name: service.spec.Name, ids: [service.id] };
+  const failedTasks = failed
+    .flatMap(({ tasks }) => tasks)
+    .sort((a, b) => a.status.at - b.status.at);
+  const failure = lastFailure(failedTasks);
+  const last = failure ?? (isGlobal(service) ? undefined : failedTasks.at(-1));
+  const common = { name: service.spec.Name, ids: [service.id] };
   const problems: Found[] = [];
   const end = jobEndOf(service);
   const stopped = end ? `was stopped: ${end.cause}` : 'has lost its node';
   if (last !== undefined)
     problems.push({
-      ...about,
+      ...common,
       kind: 'job-failed',
       what: `has ${counted(failed.length, 'failed task')}`,
       since: last.meta.updatedAt,
@@ -58,14 +60,14 @@ export function jobProblems(view: View, service: Service, now: number): readonly
       missing: failed.length,
     });
   const dueAt = scheduleOf(service.spec) && service.nextRunAt;
-  if (dueAt !== undefined && now - dueAt >= patienceMs) {
-    const isAtWork = slots.some((slot) => !isIdle(slot));
+  if (dueAt !== undefined && now - dueAt >= problemGraceMs) {
+    const isRunning = slots.some((slot) => !isIdle(slot));
     problems.push({
-      ...about,
+      ...common,
       kind: 'run-missed',
       what: 'missed a run',
       since: dueAt,
-      why: isAtWork
+      why: isRunning
         ? 'The previous run has not finished. The label natswarm.schedule.overlap sets the overlap policy.'
         : 'The run will start as soon as the swarm has a leader.',
     });

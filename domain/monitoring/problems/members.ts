@@ -2,7 +2,7 @@ import { crowdingOf } from '../../maintenance/member-advice.ts';
 import { isUp, membersOf, quorumsUsing, tallyText } from '../../orchestration/replicas/quorum.ts';
 import { quorumOf } from '../../spec/labels/quorum.ts';
 import type { View } from '../../store/view.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { type Found, volumeSubject } from './problem.ts';
 
 /** Adds to the problems of a replicated database how many of its members are up, and notes members that share a node. */
@@ -15,7 +15,7 @@ export function withMembers(view: View, problems: readonly Found[], now: number)
     const ids = missing.flatMap(({ service, nodeId }) => [service.id, nodeId]);
     const volumes = (missing.length > 0 ? [...view.list('home')] : [])
       .filter(({ id }) => quorumsUsing(view, [id]).has(quorum))
-      .map(({ id }) => volumeSubject(volumeWord(id)));
+      .map(({ id }) => volumeSubject(volumeDisplayName(id)));
     const isAffected = (problem: Found): boolean =>
       problem.severity !== 'notice' &&
       [...(problem.ids ?? []), ...(problem.subjects ?? [])].some(

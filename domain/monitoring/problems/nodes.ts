@@ -9,9 +9,12 @@ import type { Node, Task } from '../../model/objects.ts';
 import { isNodeUp } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
-import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeDisplayName,
+} from '../../orchestration/volume-placement/directories.ts';
 import { counted, listed } from '../../common/words.ts';
-import { type Found, namesMax, patienceMs } from './problem.ts';
+import { type Found, namesMax, problemGraceMs } from './problem.ts';
 
 /** Nodes that were lost within this time have one cause, ms. */
 const togetherMs = 1_000;
@@ -53,7 +56,7 @@ function kindOf(node: Node, now: number): Kind | undefined {
   if (status.state === 'ready') return restUntil > now ? 'node-resting' : undefined;
   // a daemon that restarts, and a node that joins, need a moment
   const isBrief = status.state !== 'down' || stoppedAt !== undefined;
-  return isBrief && now - sinceOf(node) < patienceMs ? undefined : 'node-down';
+  return isBrief && now - sinceOf(node) < problemGraceMs ? undefined : 'node-down';
 }
 
 const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): number =>
@@ -126,7 +129,7 @@ function whyOf(view: View, kind: Kind, nodes: readonly Node[], first: Node): str
 function dataOn(view: View, nodeId: string): readonly string[] {
   const volumes = [...view.list('home')]
     .filter((home) => home.copies.some((copy) => copy.nodeId === nodeId && isHome(copy)))
-    .map(({ id }) => (isDirectory(id) ? `the files in ${volumeWord(id)}` : `volume ${id}`));
+    .map(({ id }) => (isDirectory(id) ? `the files in ${volumeDisplayName(id)}` : `volume ${id}`));
   const paths = [...view.tasksOfNode(nodeId)].flatMap(({ spec }) => dataPathsOf(spec));
   return [...new Set([...volumes, ...paths.map((path) => `the files in ${path}`)])];
 }

@@ -6,7 +6,7 @@ import type { Gap } from '../../volumes/recovery/uncovered.ts';
 import type { NextRun } from '../../spec/labels/schedule.ts';
 import { isDrill } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { reviewVolumes } from '../../volumes/discovery/review.ts';
 import { volumeWarnings } from '../../volumes/discovery/warnings.ts';
 import { type Found, volumeSubject } from './problem.ts';
@@ -22,7 +22,7 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
     others
       .filter(({ ids }) => jobId === undefined || ids?.includes(jobId))
       .some(({ subjects = [], causes = [] }) =>
-        [...subjects, ...causes].includes(volumeSubject(volumeWord(volume))),
+        [...subjects, ...causes].includes(volumeSubject(volumeDisplayName(volume))),
       );
   const notices = reviewVolumes(view, isReported)
     .filter(({ lostNodeId = '' }) => !isOutdated(view.node(lostNodeId)))
@@ -42,7 +42,7 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
     (home.isShared ? [] : volumeWarnings(view, home)).map(
       (what): Found => ({
         kind: 'volume-warning',
-        name: `volume ${volumeWord(home.id)}`,
+        name: `volume ${volumeDisplayName(home.id)}`,
         volume: home.id,
         what,
         why: '',

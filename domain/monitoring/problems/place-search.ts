@@ -1,6 +1,6 @@
 import { nodeNameOf } from '../../model/node-names.ts';
 import type { Task } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
 import { explainNone } from '../../orchestration/scheduler/explain.ts';
 import { filtersOf } from '../../orchestration/scheduler/filter.ts';
@@ -44,14 +44,18 @@ export class PlaceSearch {
     const parsed = parseConstraints(constraints);
     if (!hosts.some(({ node }) => nodeMatches(parsed, node)))
       return `a node with ${constraints.join(' and ')}`;
-    const filters = filtersOf(task, this.#view).filter(({ isAboutRoom }) => isAboutRoom !== true);
+    const filters = filtersOf(task, this.#view).filter(
+      ({ dependsOnCapacity }) => dependsOnCapacity !== true,
+    );
     const fitting = hosts.filter((host) => filters.every((filter) => filter.accepts(host)));
-    return lackingRoom(needsOf(task), fitting) ?? `a node: ${task.status.err}`;
+    return missingCapacity(needsOf(task), fitting) ?? `a node: ${task.status.err}`;
   }
 
   /** Reports whether any job has a task on a node. */
   get hasJobs(): boolean {
-    this.#hasJobs ??= [...this.#view.list('task')].some((task) => isOfJob(task) && isHere(task));
+    this.#hasJobs ??= [...this.#view.list('task')].some(
+      (task) => isOfJob(task) && isLiveOnNode(task),
+    );
     return this.#hasJobs;
   }
 
@@ -70,7 +74,7 @@ export class PlaceSearch {
 }
 
 /** Describes the resource (memory or CPU) of which no host has enough free, or returns undefined if that is not the cause. */
-function lackingRoom(needs: Needs, hosts: readonly LoadedNode[]): string | undefined {
+function missingCapacity(needs: Needs, hosts: readonly LoadedNode[]): string | undefined {
   for (const amount of ['memoryBytes', 'nanoCpus'] as const) {
     const [most] = hosts.toSorted((a, b) => b.capacity.free()[amount] - a.capacity.free()[amount]);
     const free = most?.capacity.free()[amount] ?? 0;

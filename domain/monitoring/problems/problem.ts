@@ -1,4 +1,4 @@
-import type { DiskSpace } from '../../common/disk-room.ts';
+import type { DiskSpace } from '../../common/disk-space.ts';
 import type { NextRun } from '../../spec/labels/schedule.ts';
 import type { View } from '../../store/view.ts';
 import { shortenedInTests } from '../../common/test-waits.ts';
@@ -130,6 +130,6 @@ export interface CertificateTimes {
 }
 
 /** How long a service may lack tasks, and a node be unknown, before that is a problem, ms. */
-export const patienceMs = shortenedInTests(30_000);
+export const problemGraceMs = shortenedInTests(30_000);
 /** The most services or nodes that one problem lists by name. */
 export const namesMax = 12;

@@ -46,7 +46,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
       ...encryptionProblems(view, now),
       ...networkProblems(view),
       ...diskProblems(view),
-      ...ofServices(view, now),
+      ...allServiceProblems(view, now),
       ...releaseProblems(view, now),
       ...volumeProblems(view),
       ...recoveryProblems(view, now),
@@ -62,7 +62,7 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
     );
   }
   return (view ? withMembers(view, found, now) : found)
-    .map((one) => completed(view, one))
+    .map((one) => withDefaults(view, one))
     .sort(
       (a, b) =>
         problemKinds.indexOf(a.kind) - problemKinds.indexOf(b.kind) ||
@@ -73,20 +73,20 @@ export function problems(state: KnownState, now: number): readonly Problem[] {
 }
 
 /** Completes a found problem with the default severity, subjects and next command of its kind. */
-export function completed(view: View | undefined, found: Found): Problem {
+export function withDefaults(view: View | undefined, found: Found): Problem {
   const { kind, name, ids = [] } = found;
   const { severity, noun = kind, next } = kindOf(kind);
   return {
     severity,
     subjects: (ids.length > 0 ? ids : [name]).map((id) => `${noun}/${id}`),
-    next: next ?? lookAt(view, ids[0] ?? ''),
+    next: next ?? inspectCommand(view, ids[0] ?? ''),
     ids,
     missing: 0,
     ...found,
   };
 }
 
-function lookAt(view: View | undefined, id: string): string {
+function inspectCommand(view: View | undefined, id: string): string {
   if (view?.node(id)) return `docker node inspect --pretty ${shellWord(hostOfNode(view, id))}`;
   const service = view?.service(id);
   return service
@@ -94,7 +94,7 @@ function lookAt(view: View | undefined, id: string): string {
     : 'natswarm doctor';
 }
 
-function ofServices(view: View, now: number): readonly Found[] {
+function allServiceProblems(view: View, now: number): readonly Found[] {
   const places = new PlaceSearch(view);
   const shortages: Shortage[] = [];
   const found: Found[] = [];
@@ -105,7 +105,7 @@ function ofServices(view: View, now: number): readonly Found[] {
         found.push(...backupProblems(view, service, now));
       else if (isJobTemplate(service.spec))
         found.push(...templateProblems(view, service, places, now));
-      else if (isJob(service)) found.push(...ofJob(view, service, now));
+      else if (isJob(service)) found.push(...problemsOfJob(view, service, now));
       else {
         const own = serviceProblems(view, service, places, now);
         found.push(...own.problems);
@@ -113,14 +113,14 @@ function ofServices(view: View, now: number): readonly Found[] {
       }
     } catch (error) {
       // an unreadable record must not hide the other problems
-      const about = { name: service.id, what: 'cannot be read', ids: [service.id] };
+      const common = { name: service.id, what: 'cannot be read', ids: [service.id] };
       const why = `${errorText(error)}. Update the service, or remove it.`;
-      found.push({ ...about, kind: 'service-short', why });
+      found.push({ ...common, kind: 'service-short', why });
     }
   return [...found, ...shortageProblems(shortages)];
 }
 
-function ofJob(view: View, job: Service, now: number): readonly Found[] {
+function problemsOfJob(view: View, job: Service, now: number): readonly Found[] {
   // A one-off job raises no problem, because its caller gets the result.
   if (job.jobDigest !== undefined) return [];
   const retried = retriedJobProblems(view, job, now);

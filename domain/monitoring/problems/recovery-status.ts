@@ -1,7 +1,7 @@
 import {
   awaitsConsent,
   backupFailureOf,
-  backupRemarkOf,
+  lastBackupWarningOf,
   scheduledJobOf,
 } from '../../volumes/backups/backup.ts';
 import type { RecoveryStatus } from '../../model/api-recovery.ts';
@@ -27,7 +27,7 @@ import type { View } from '../../store/view.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
 import { lastBackupOf } from '../../orchestration/volume-placement/backup-terms.ts';
 import { isOrphanedVolume } from '../../orchestration/volume-placement/claims.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { isStateOverdue } from './recovery.ts';
 import { backupProblems } from './volumes.ts';
 
@@ -102,7 +102,7 @@ function volumeBackup(
   const { last } = home.verification ?? {};
   return compact({
     Kind: 'volume' as const,
-    Name: volumeWord(home.id),
+    Name: volumeDisplayName(home.id),
     Method: backupPlanOf(job?.spec.TaskTemplate)?.method,
     Job: job?.spec.Name,
     Status: statusOf(compact({ at, error }), problem !== undefined),
@@ -146,10 +146,10 @@ export function recoveryWarnings(
   }
   const labels = new VolumeLabels(view, now, nextRun);
   for (const home of homesWithData(view)) {
-    const name = volumeWord(home.id);
+    const name = volumeDisplayName(home.id);
     for (const text of labels.of(home.id).problems)
       add(`volume ${name}`, 'settings', `${name}: ${text}`);
-    remark(`volume ${name}`, 'volume-backup', backupRemarkOf(view, home));
+    remark(`volume ${name}`, 'volume-backup', lastBackupWarningOf(view, home));
   }
   return warnings;
 }
@@ -165,7 +165,7 @@ function whyUncovered(view: View, home: VolumeHome, labels: VolumeLabels): strin
 export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonly Gap[] {
   const labels = new VolumeLabels(view, now, nextRun);
   const ofVolumes = homesWithData(view).flatMap((home): Gap[] => {
-    const [name, job] = [volumeWord(home.id), scheduledJobOf(view, home.id)];
+    const [name, job] = [volumeDisplayName(home.id), scheduledJobOf(view, home.id)];
     if (job && (home.backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
       return [
         { name, reason: 'its backup is a dump, which you have to load yourself', isExcluded: true },

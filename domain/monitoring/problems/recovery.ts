@@ -8,7 +8,7 @@ import type { View } from '../../store/view.ts';
 import { backupJobOf } from '../../volumes/backups/backup.ts';
 import { slotsMounting, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
 import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { listed } from '../../common/words.ts';
 import type { Found } from './problem.ts';
 
@@ -31,8 +31,8 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
   const problems = [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
-    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${shellWord(volumeWord(id))}.`;
-    return failed(`The backup of volume ${volumeWord(id)}`, 'has failed its test', why, at);
+    const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${shellWord(volumeDisplayName(id))}.`;
+    return failed(`The backup of volume ${volumeDisplayName(id)}`, 'has failed its test', why, at);
   });
   const recovery = recoveryOf(view);
   if (recovery === undefined || !isRecoveryOn(view)) return problems;
@@ -61,7 +61,7 @@ const lostCoverage = (view: View): readonly Found[] =>
       const why = whyUncovered(view, home);
       return why
         ? failed(
-            `Volume ${volumeWord(home.id)}`,
+            `Volume ${volumeDisplayName(home.id)}`,
             'is no longer backed up',
             `${why}, or exclude it from backups with its label.`,
           )

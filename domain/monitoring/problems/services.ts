@@ -21,7 +21,7 @@ import { type Advice, isUndone, stackAdviceFor } from './releases.ts';
 import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
 
-const about = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
+const identityOf = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
 const outage = ({ id }: Service) =>
   ({ severity: 'critical', subjects: [`service/${id}`, downSubject(id)] }) as const;
 
@@ -43,7 +43,7 @@ export function serviceProblems(
   const shortage = shortageOf(view, service, slots, rest, places, now);
   return {
     problems: [
-      ...(why ? [{ ...about(service), ...notice, why }] : []),
+      ...(why ? [{ ...identityOf(service), ...notice, why }] : []),
       ...stoppedUpdate(view, service, slots, failing, now),
       ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
       ...exited(view, service, slots, now).filter((one) => !shortage || one.severity !== 'notice'),
@@ -62,14 +62,14 @@ function stoppedUpdate(
 ): readonly Found[] {
   const { updateStatus, previousSpec, specVersion, meta } = service;
   // Only an automatic rollback leaves no previous spec, apart from a requested one that ended an update before its gates.
-  const isTakenBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
-  if (!isPaused(service) && !isTakenBack) return [];
-  if (isTakenBack && isUndone(view, service, updateStatus?.startedAt)) return [];
+  const isAutoRolledBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
+  if (!isPaused(service) && !isAutoRolledBack) return [];
+  if (isAutoRolledBack && isUndone(view, service, updateStatus?.startedAt)) return [];
   const tasks = slots
     .flatMap((slot) => slot.tasks)
     .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
   // the restored version may fail too, but has not caused the rollback
-  const own = tasks.filter((task) => (task.specVersion === specVersion) !== isTakenBack);
+  const own = tasks.filter((task) => (task.specVersion === specVersion) !== isAutoRolledBack);
   // A slot in a restart loop soon drops the task that stopped the update from its history.
   const failed = lastFailure(own.filter(({ byUpdate }) => byUpdate === true)) ?? lastFailure(own);
   // a failed check or job leaves no failed task of the service
@@ -81,13 +81,13 @@ function stoppedUpdate(
   );
   const missing = slots.filter((slot) => isLacking(view, service, slot, now)).length;
   const found = {
-    ...about(service),
+    ...identityOf(service),
     kind: 'update-stopped',
     since: updateStatus?.completedAt ?? meta.updatedAt,
     missing,
   } as const;
-  const { text: advice, ...action } = updateAdvice(view, service, isTakenBack);
-  if (isTakenBack) {
+  const { text: advice, ...action } = updateAdvice(view, service, isAutoRolledBack);
+  if (isAutoRolledBack) {
     const state = missing + failing.length > 0 ? 'does not run either' : 'is running';
     const why = `${cause}. The previous version ${state}. ${advice}`;
     return [{ ...found, ...action, what: 'was rolled back', why }];
@@ -96,10 +96,10 @@ function stoppedUpdate(
   return [{ ...found, ...action, what, why: `${cause}. ${advice}` }];
 }
 
-function updateAdvice(view: View, service: Service, isTakenBack: boolean): Advice {
+function updateAdvice(view: View, service: Service, isAutoRolledBack: boolean): Advice {
   const { Name } = service.spec;
   const ofStack = stackAdviceFor(view, service);
-  if (isTakenBack) return ofStack ?? { text: 'Fix the new version and update again.' };
+  if (isAutoRolledBack) return ofStack ?? { text: 'Fix the new version and update again.' };
   // After a move or a rollback, `docker service rollback` would bring back a version that nobody wants.
   if (service.moving || isRollback(service))
     return { text: `Fix the cause, and run docker service update --force ${shellWord(Name)}.` };
@@ -124,7 +124,7 @@ function restartLoop(
     state === 'rejected' ? '' : ` Read docker service logs ${shellWord(service.spec.Name)}.`;
   const isDown = slots.every((slot) => failing.includes(slot) || !isWorking(view, slot, now));
   return {
-    ...about(service),
+    ...identityOf(service),
     ...(isDown && outage(service)),
     kind: 'tasks-failing',
     what: `is in a restart loop (${failing.length}/${slots.length} tasks failing)`,
@@ -160,7 +160,7 @@ function exited(
   const isDown = !slots.some((slot) => isWorking(view, slot, now));
   return [
     {
-      ...about(service),
+      ...identityOf(service),
       kind: 'service-exited',
       what,
       why: remedy,

@@ -3,7 +3,7 @@ import { isRebooting } from '../../spec/labels/reboot.ts';
 import { isGlobal } from '../../model/mode.ts';
 import type { Node, Service } from '../../model/objects.ts';
 import { isUnhealthy } from '../../model/task-status.ts';
-import { currentIn, lackingSince } from '../../orchestration/replicas/exits.ts';
+import { currentIn, notRunningSince } from '../../orchestration/replicas/exits.ts';
 import { isIdle, type Slot } from '../../orchestration/replicas/slot.ts';
 import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
 import { neededBy } from '../../orchestration/scheduler/start-order.ts';
@@ -15,7 +15,7 @@ import { failureText, lastExitText, lastFailure } from '../../orchestration/plan
 import type { PlaceSearch } from './place-search.ts';
 import { isLacking, isWorking } from './slots.ts';
 import { counted, listed } from '../../common/words.ts';
-import { downSubject, type Found, namesMax, patienceMs } from './problem.ts';
+import { downSubject, type Found, namesMax, problemGraceMs } from './problem.ts';
 
 /** A service that has had too few tasks for a while. */
 export interface Shortage {
@@ -38,8 +38,8 @@ interface Cause {
   /** The variant for alerts. It omits the advice in a task's error, which may be to give data up. */
   readonly safe?: Cause;
 }
-const waitsFor = (what: string): Cause => isHow(`waiting for ${what}`);
-const isHow = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
+const waitsFor = (what: string): Cause => stateCause(`waiting for ${what}`);
+const stateCause = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
 
 /**
  * Returns the service's shortage of running replicas, or undefined if it has none or has not had it for long.
@@ -63,7 +63,7 @@ export function shortageOf(
     ...lacking.map((slot) => shortSince(view, slot)),
     absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
   );
-  if (now - since < patienceMs) return undefined;
+  if (now - since < problemGraceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
   // Higher slots may run as stand-ins for those that wait.
   if (running >= wanted) return undefined;
@@ -72,7 +72,7 @@ export function shortageOf(
     ...Array<Cause>(absent).fill(
       lostNodes.length > 0
         ? waitsFor('a node that is down')
-        : isHow('not created yet (requires a leader)'),
+        : stateCause('not created yet (requires a leader)'),
     ),
   ]);
   const missing = lacking.length + absent;
@@ -91,7 +91,7 @@ function shortSince(view: View, slot: Slot): number {
   const last = slot.tasks.findLast(({ runningAt }) => runningAt !== undefined);
   const node = last?.status.state === 'running' ? view.node(last.nodeId) : undefined;
   const { since = Number.POSITIVE_INFINITY, until = 0 } = (node && absenceOf(node)) ?? {};
-  return Math.min(lackingSince(slot), Math.max(since, until));
+  return Math.min(notRunningSince(slot), Math.max(since, until));
 }
 
 /**
@@ -129,7 +129,7 @@ function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
   if (task === undefined || isIdle(slot)) {
     const failed = lastFailure(slot.tasks);
     const last = failed === undefined ? '' : `: ${failureText(failed)}`;
-    return isHow(`not restarted because of the restart policy${last}`);
+    return stateCause(`not restarted because of the restart policy${last}`);
   }
   const { state, err } = task.status;
   const volume = awaitedVolume(view, task);
@@ -140,19 +140,19 @@ function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
     return { ...waitsFor(places.missingFor(task)), ...safe };
   if (state === 'new' && err !== undefined) return waitsFor(`an address: ${err}`);
   if (task.nodeId !== '' && !isNodeUp(view, task.nodeId))
-    return { ...isHow(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
+    return { ...stateCause(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
   if (isUnhealthy(task)) return { one: 'fails its health check', many: 'fail their health checks' };
   const last = lastExitText(slot);
   if (task.desired === 'ready' || isTerminal(state))
     return waitsFor(`the restart delay${last ? `: ${last}` : ''}`);
   const detail = err ?? (state === 'starting' ? 'not healthy yet' : undefined);
-  return isHow(`still ${state}${detail ? ` (${detail})` : ''}`);
+  return stateCause(`still ${state}${detail ? ` (${detail})` : ''}`);
 }
 
 function mostFrequent(causes: readonly Cause[]): readonly [Cause, number] {
   const groups = [...Map.groupBy(causes, ({ many }) => many).values()];
   const [most = []] = groups.sort((a, b) => b.length - a.length);
-  return [most[0] ?? isHow('missing'), most.length];
+  return [most[0] ?? stateCause('missing'), most.length];
 }
 
 /** Returns one problem for each cause of a shortage, however many services it concerns. */

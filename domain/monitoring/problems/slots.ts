@@ -3,7 +3,7 @@ import { isGlobal } from '../../model/mode.ts';
 import type { Service, Task } from '../../model/objects.ts';
 import { endedItself } from '../../model/task-phase.ts';
 import { isUnhealthy } from '../../model/task-status.ts';
-import { healthIn, lackingSince, presentSlots } from '../../orchestration/replicas/exits.ts';
+import { healthIn, notRunningSince, presentSlots } from '../../orchestration/replicas/exits.ts';
 import { completionOf, isIdle, newestOf, type Slot } from '../../orchestration/replicas/slot.ts';
 import { isActive } from '../../orchestration/planners/update-state.ts';
 import type { View } from '../../store/view.ts';
@@ -11,11 +11,11 @@ import type { View } from '../../store/view.ts';
 /** Returns the existing slots in which a service should have a running task. A slot is a replica's identity across successive tasks. */
 export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
   presentSlots(view, service).filter(
-    (slot) => newestOf(slot) !== undefined && (!isGlobal(service) || isOfUse(slot)),
+    (slot) => newestOf(slot) !== undefined && (!isGlobal(service) || isGlobalSlotNeeded(slot)),
   );
 
 /** Reports whether a global service still needs the slot. It does not if the node is lost, drained, or fails the constraints. */
-const isOfUse = (slot: Slot): boolean =>
+const isGlobalSlotNeeded = (slot: Slot): boolean =>
   isIdle(slot) ? slot.tasks.slice(-1).some(endedItself) : !newestOf(slot)?.isStranded;
 
 export const isWorking = (view: View, { tasks }: Slot, now: number): boolean =>
@@ -43,7 +43,7 @@ export function isLacking(view: View, service: Service, slot: Slot, now: number)
   const isStep =
     isActive(service) &&
     newest.specVersion === service.specVersion &&
-    now - lackingSince(slot) < stepMs;
+    now - notRunningSince(slot) < stepMs;
   // A preparing or starting task uses `err` for progress: how far its image is, or which port it has yet to open.
   const { state, err } = newest.status;
   return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');

@@ -14,14 +14,14 @@ import {
   foundCopies,
   hostOfCopy,
 } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { continuationsOf, isGone } from '../../orchestration/volume-placement/lost-homes.ts';
 import { isOutdatedCopy, outdatedProblem } from '../../orchestration/volume-placement/marks.ts';
 import { protectionOf } from '../../orchestration/volume-placement/notices.ts';
 import { homeProblem } from '../../orchestration/volume-placement/outage.ts';
 import { awaitedVolume } from './awaited-volume.ts';
 import { jobProblems } from './jobs.ts';
-import { type Found, patienceMs, volumeSubject } from './problem.ts';
+import { type Found, problemGraceMs, volumeSubject } from './problem.ts';
 
 const removedNote =
   'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
@@ -35,8 +35,8 @@ const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(
 export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
-    const word = volumeWord(id);
-    const about = { name: `volume ${word}`, volume: id };
+    const word = volumeDisplayName(id);
+    const common = { name: `volume ${word}`, volume: id };
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>
@@ -52,7 +52,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
     const found: Found[] = [];
     if (lost)
       found.push({
-        ...about,
+        ...common,
         kind: 'volume-unavailable',
         what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
         why: `The ${homeProblem(view, id, lost)}. ${view.node(lost.nodeId) ? '' : removedNote}`.trim(),
@@ -63,7 +63,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
     const outdated = live.find(isOutdatedCopy);
     if (outdated && !lost)
       found.push({
-        ...about,
+        ...common,
         kind: 'volume-unavailable',
         what: `is outdated on ${hostOfCopy(view, outdated)}`,
         why: `The ${outdatedProblem(view, id, outdated)}.`,
@@ -73,7 +73,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
     if (left) {
       const host = hostOfCopy(view, left);
       found.push({
-        ...about,
+        ...common,
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
         why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(word)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(word)}". Compare both first: either step gives one of them up.`,
@@ -98,7 +98,7 @@ function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
 /** Returns at most one problem of a backup job: it has failed, has missed its time, or finds no node. */
 export function backupProblems(view: View, job: Service, now: number): readonly Found[] {
   const waiting = [...view.tasksOfService(job.id)].filter(
-    (task) => isWaiting(task) && now - task.meta.createdAt >= patienceMs,
+    (task) => isWaiting(task) && now - task.meta.createdAt >= problemGraceMs,
   );
   const overdue = waiting.map((task): Found => {
     const { text, subject, nodeId } = awaitedVolume(view, task) ?? {};

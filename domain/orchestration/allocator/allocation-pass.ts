@@ -11,7 +11,7 @@ import {
 } from '../../model/network.ts';
 import { isJob } from '../../model/mode.ts';
 import type { Service, Task, TaskStatus } from '../../model/objects.ts';
-import { isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import { isMeshPort, needsPublishedPort, portKey } from '../../model/ports.ts';
 import { type Reason, ReasonCounts, reasonText } from '../../model/reason.ts';
 import type { PortConfig } from '../../model/spec.ts';
 import { ipv6Of } from '../network/dual-stack.ts';
@@ -42,8 +42,8 @@ export interface AllocationTables extends SpecialNetworks {
   readonly heldPorts: ReadonlySet<string>;
 }
 /** The kinds of objects, in allocation order. Services precede tasks, which are reached through their virtual IPs. Job tasks can wait. */
-export const allocated = ['node', 'service', 'task', 'job task'] as const;
-export type Allocated = (typeof allocated)[number];
+export const allocationOrder = ['node', 'service', 'task', 'job task'] as const;
+export type AllocationKind = (typeof allocationOrder)[number];
 
 /** Of the addresses that a network's services do not use, jobs get this share. The rest is for restarts, updates and scaling. */
 const jobsShare = 0.75;
@@ -63,9 +63,10 @@ export function portsAfter(last: number): readonly number[] {
 }
 
 /** The reason why an allocation failed, or `soon` if a pending change is about to resolve it. */
-type Lack = Reason | typeof soon;
+type Blocker = Reason | typeof soon;
 const soon = 'soon';
-const isLack = (found: PortConfig | Lack): found is Lack => found === soon || 'kind' in found;
+const isBlocker = (found: PortConfig | Blocker): found is Blocker =>
+  found === soon || 'kind' in found;
 
 const rangesText = (ranges: readonly AddressRange[]): string =>
   ranges.map(({ subnet, range = subnet }) => range).join(' and ');
@@ -92,7 +93,7 @@ export class AllocationPass {
   readonly #hasTask = new Map<string, boolean>();
   readonly #ports = new Set<string>();
   /** Services that lack some of their allocations. */
-  readonly #lacking = new Map<string, Lack>();
+  readonly #serviceBlockers = new Map<string, Blocker>();
   readonly #reasons = new ReasonCounts();
 
   constructor(view: View, tables: AllocationTables, now: number, changesMax: number) {
@@ -112,7 +113,7 @@ export class AllocationPass {
   }
 
   /** Allocates for one object, with at most one change. A failure does not affect other objects. */
-  allocate(kind: Allocated, id: string): void {
+  allocate(kind: AllocationKind, id: string): void {
     try {
       if (kind === 'node') this.#placeNode(id);
       else if (kind === 'service') this.#allocateService(id);
@@ -140,44 +141,45 @@ export class AllocationPass {
   #allocateService(id: string): void {
     const service = this.#view.service(id);
     if (service === undefined) return;
-    const lacks: Lack[] = [];
-    const endpoint = this.#endpointFor(service, lacks);
-    for (const lack of lacks) this.#note(lack);
-    if (lacks.length > 0) this.#lacking.set(id, lacks.find((lack) => lack !== soon) ?? soon);
+    const blockers: Blocker[] = [];
+    const endpoint = this.#endpointFor(service, blockers);
+    for (const blocker of blockers) this.#note(blocker);
+    if (blockers.length > 0)
+      this.#serviceBlockers.set(id, blockers.find((blocker) => blocker !== soon) ?? soon);
     if (!sameData(endpoint, service.endpoint))
       this.changes.push({ op: 'patch', kind: 'service', id, fields: { endpoint } });
   }
 
   /** Returns the service's endpoint with as much allocated as possible. The reasons for what is missing are added to `blockers`. */
-  #endpointFor(service: Service, lacks: Lack[]): ServiceEndpoint | undefined {
+  #endpointFor(service: Service, blockers: Blocker[]): ServiceEndpoint | undefined {
     const had = service.endpoint?.virtualIps ?? [];
     const networks = networksOfService(service, this.#tables);
     const virtualIps = networks.flatMap((id) => {
-      const kept = had.find(({ networkId }) => networkId === id);
-      const lack = kept === undefined ? this.#lackOf(id) : undefined;
-      if (lack === undefined) return kept ?? this.#addressOn(id);
-      lacks.push(lack);
+      const existing = had.find(({ networkId }) => networkId === id);
+      const blocker = existing === undefined ? this.#addressBlocker(id) : undefined;
+      if (blocker === undefined) return existing ?? this.#addressOn(id);
+      blockers.push(blocker);
       return [];
     });
     if (virtualIps.length === 0) return undefined;
     const ports = publishedPorts(service).flatMap((port) => {
       const published = isMeshPort(port) ? this.#publish(port, service.id) : port;
-      if (!isLack(published)) return published;
-      lacks.push(published);
+      if (!isBlocker(published)) return published;
+      blockers.push(published);
       return [];
     });
     return { virtualIps, ports };
   }
 
-  #publish(port: PortConfig, serviceId: string): PortConfig | Lack {
-    if (isOpen(port)) return this.#choosePort(port);
-    const lack = this.#lackOfPort(portKey(port), serviceId);
-    if (lack !== undefined) return lack;
+  #publish(port: PortConfig, serviceId: string): PortConfig | Blocker {
+    if (needsPublishedPort(port)) return this.#choosePort(port);
+    const blocker = this.#portBlocker(portKey(port), serviceId);
+    if (blocker !== undefined) return blocker;
     this.#ports.add(portKey(port));
     return port;
   }
 
-  #choosePort(port: PortConfig): PortConfig | Lack {
+  #choosePort(port: PortConfig): PortConfig | Blocker {
     for (let tries = sizeOf(chosenPorts); tries > 0; tries--) {
       const PublishedPort = nextPort(this.#tables.lastPort);
       this.#tables.lastPort = PublishedPort;
@@ -195,12 +197,12 @@ export class AllocationPass {
    * Returns why the service cannot publish the port, or undefined if it can. Commands reject ports of other services, but a rollback can
    * need a port that another service has taken since.
    */
-  #lackOfPort(key: string, serviceId: string): Lack | undefined {
+  #portBlocker(key: string, serviceId: string): Blocker | undefined {
     if (this.#ports.has(key)) return soon;
-    const isIt = (port: PortConfig): boolean => isMeshPort(port) && portKey(port) === key;
+    const isSamePort = (port: PortConfig): boolean => isMeshPort(port) && portKey(port) === key;
     for (const other of this.#view.where('service', 'port', key))
-      if (other.id !== serviceId && other.endpoint?.ports.some(isIt) === true)
-        return publishedPorts(other).some(isIt)
+      if (other.id !== serviceId && other.endpoint?.ports.some(isSamePort) === true)
+        return publishedPorts(other).some(isSamePort)
           ? { kind: 'port-taken', port: key, service: other.spec.Name }
           : soon;
     return undefined;
@@ -214,12 +216,12 @@ export class AllocationPass {
     const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
     const all = [...networks, ...ofPlugins];
     const asJob = task.run === undefined ? [] : all;
-    const [lack] = [
-      this.#lacking.get(task.serviceId),
-      ...all.map((id) => this.#lackOf(id, wanted.get(id))),
-      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#lackForJobs(id, task))),
+    const [blocker] = [
+      this.#serviceBlockers.get(task.serviceId),
+      ...all.map((id) => this.#addressBlocker(id, wanted.get(id))),
+      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#jobShareBlocker(id, task))),
     ].filter((each) => each !== undefined);
-    if (lack !== undefined) return this.#explain(task, lack);
+    if (blocker !== undefined) return this.#explain(task, blocker);
     for (const id of asJob) addTo(this.#heldByJobs, id, 1);
     if (asJob.length > 0) this.#hasTask.set(task.serviceId, true);
     const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
@@ -236,17 +238,17 @@ export class AllocationPass {
   }
 
   /** Records why the task cannot be allocated in its status, unless the status already has that reason. */
-  #explain({ id, status }: Task, lack: Lack): void {
-    this.#note(lack);
-    if (lack === soon) return;
-    const err = reasonText(lack);
+  #explain({ id, status }: Task, blocker: Blocker): void {
+    this.#note(blocker);
+    if (blocker === soon) return;
+    const err = reasonText(blocker);
     if (status.err === err) return;
     const fields = { status: { ...status, at: this.#now, err } };
     this.changes.push({ op: 'patch', kind: 'task', id, fields });
   }
 
   /** Returns why the network cannot provide an address (or the `wanted` one), or undefined if it can. */
-  #lackOf(networkId: string, wanted?: string): Lack | undefined {
+  #addressBlocker(networkId: string, wanted?: string): Blocker | undefined {
     const network = this.#view.get('network', networkId);
     const ranges = network === undefined ? [] : addressRanges(network);
     if (network === undefined || ranges.length === 0)
@@ -269,7 +271,7 @@ export class AllocationPass {
    * Returns why a job's task gets no address, or undefined if it may have one. A network's last addresses are reserved for its services.
    * One job may always run, so that a queue advances.
    */
-  #lackForJobs(networkId: string, { serviceId }: Task): Lack | undefined {
+  #jobShareBlocker(networkId: string, { serviceId }: Task): Blocker | undefined {
     const pool = this.#tables.addresses.get(networkId);
     const held = this.#heldByJobs.get(networkId) ?? 0;
     if (pool === undefined || held === 0) return undefined;
@@ -326,7 +328,7 @@ export class AllocationPass {
     return entryIn(this.#drawn, pool, () => new Set());
   }
 
-  #note(lack: Lack): void {
-    if (lack !== soon) this.#reasons.add(lack);
+  #note(blocker: Blocker): void {
+    if (blocker !== soon) this.#reasons.add(blocker);
   }
 }

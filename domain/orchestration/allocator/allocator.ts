@@ -10,8 +10,8 @@ import type { Applied, Change } from '../../store/changes.ts';
 import type { Context, View } from '../../store/view.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
 import {
-  type Allocated,
-  allocated,
+  type AllocationKind,
+  allocationOrder,
   AllocationPass,
   type AllocationTables,
   ingressPool,
@@ -61,7 +61,7 @@ export class Allocator {
   };
   /** All nodes by ID. They are checked again when the ingress network changes. */
   readonly #nodes = new Map<string, Node>();
-  readonly #waiting: Readonly<Record<Allocated, Set<string>>> = {
+  readonly #waiting: Readonly<Record<AllocationKind, Set<string>>> = {
     node: new Set(),
     service: new Set(),
     task: new Set(),
@@ -82,9 +82,10 @@ export class Allocator {
 
   /** Applies one transaction of the log. Returns whether a pass is due. */
   observe(applied: readonly Applied[]): boolean {
-    let isNews = false;
-    for (const change of applied) isNews = this.#see(change) || mayAwaitMore(change) || isNews;
-    return isNews && Object.values(this.#waiting).some(({ size }) => size > 0);
+    let isRelevant = false;
+    for (const change of applied)
+      isRelevant = this.#see(change) || mayAwaitMore(change) || isRelevant;
+    return isRelevant && Object.values(this.#waiting).some(({ size }) => size > 0);
   }
 
   /** Returns the next ports that a pass could assign, or none if no service waits for a port. */
@@ -108,7 +109,7 @@ export class Allocator {
     changesMax: number = limits.transactionChangesMax,
   ): AllocatorPass {
     const pass = new AllocationPass(view, this.#tables, now, changesMax);
-    for (const kind of allocated)
+    for (const kind of allocationOrder)
       for (const id of this.#waiting[kind]) {
         if (pass.isFull) break;
         pass.allocate(kind, id);
@@ -150,24 +151,26 @@ export class Allocator {
 
   #seeTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
     const [had, has] = [heldByTask(before), heldByTask(after)];
-    const isFreed = this.#move(had, has);
+    const isFreed = this.#updatePools(had, has);
     const isOfJob = (after ?? before)?.run !== undefined;
     if (isOfJob) {
       for (const { networkId } of had) addTo(this.#tables.heldByJobs, networkId, -1);
       for (const { networkId } of has) addTo(this.#tables.heldByJobs, networkId, 1);
     }
     const waits = after?.status.state === 'new' && isWanted(after.desired);
-    return this.#wait(isOfJob ? 'job task' : 'task', id, waits) || isFreed;
+    return this.#setWaiting(isOfJob ? 'job task' : 'task', id, waits) || isFreed;
   }
 
   #seeService(id: string, before: Service | undefined, after: Service | undefined): boolean {
-    const isFreed = this.#move(heldByService(before), heldByService(after));
+    const isFreed = this.#updatePools(heldByService(before), heldByService(after));
     if (before?.endpoint !== after?.endpoint)
       for (const port of after?.endpoint?.ports ?? [])
         if (isChosenPort(port)) this.#tables.lastPort = port.PublishedPort ?? 0;
     const waits = after !== undefined && !this.#isAllocated(after);
     // ports need no table, since the store has an index of them
-    return this.#wait('service', id, waits) || isFreed || before?.endpoint !== after?.endpoint;
+    return (
+      this.#setWaiting('service', id, waits) || isFreed || before?.endpoint !== after?.endpoint
+    );
   }
 
   /** Reports whether the service has all its allocations. An unreadable service counts as waiting, so that a pass reports the error. */
@@ -185,11 +188,11 @@ export class Allocator {
     const isMoved = before?.mesh !== after?.mesh;
     if (isMoved) {
       const { meshIndexes } = this.#tables;
-      this.#move(this.#heldByNode(before), this.#heldByNode(after));
+      this.#updatePools(this.#heldByNode(before), this.#heldByNode(after));
       if (before?.mesh !== undefined) meshIndexes.giveBack(before.mesh.index);
       if (after?.mesh !== undefined) meshIndexes.take(after.mesh.index);
     }
-    return this.#wait('node', id, after !== undefined && !this.#isPlaced(after)) || isMoved;
+    return this.#setWaiting('node', id, after !== undefined && !this.#isPlaced(after)) || isMoved;
   }
 
   #heldByNode(node: Node | undefined): readonly NetworkAddress[] {
@@ -221,7 +224,7 @@ export class Allocator {
   }
 
   /** Updates the pools after an object's addresses changed. Returns whether an address has become free. */
-  #move(before: readonly NetworkAddress[], after: readonly NetworkAddress[]): boolean {
+  #updatePools(before: readonly NetworkAddress[], after: readonly NetworkAddress[]): boolean {
     if (before === after) return false;
     const { addresses } = this.#tables;
     const freed = before.filter((held) => !isAmong(held, after));
@@ -232,7 +235,7 @@ export class Allocator {
     return freed.length > 0;
   }
 
-  #wait(kind: Allocated, id: string, waits: boolean): boolean {
+  #setWaiting(kind: AllocationKind, id: string, waits: boolean): boolean {
     if (waits) this.#waiting[kind].add(id);
     else this.#waiting[kind].delete(id);
     return waits;

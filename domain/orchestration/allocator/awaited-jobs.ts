@@ -2,7 +2,7 @@ import type { Service } from '../../model/objects.ts';
 import { jobBefore } from '../../spec/labels/gate.ts';
 import { startsAfter } from '../../spec/labels/read.ts';
 import type { Applied } from '../../store/changes.ts';
-import { serviceMeant } from '../../store/lookups.ts';
+import { resolveServiceName } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 
 /** Returns the IDs of the services that an unfinished release lists, or that must run before another service starts or is updated. */
@@ -17,7 +17,7 @@ export function awaitedServiceIds(view: View): ReadonlySet<string> {
 
 function prerequisitesOf(view: View, { spec: { Labels } }: Service): readonly Service[] {
   const names = [...startsAfter(Labels), jobBefore(Labels) ?? []].flat();
-  return names.flatMap((name) => serviceMeant(view, Labels, name) ?? []);
+  return names.flatMap((name) => resolveServiceName(view, Labels, name) ?? []);
 }
 
 /** Reports whether a change may add a service to `awaitedServiceIds`. */

@@ -10,7 +10,7 @@ import {
   ipText,
 } from '../../common/ip.ts';
 import { textDigest } from '../network/table-digest.ts';
-import { ipamFlaws } from '../../spec/ipam.ts';
+import { ipamErrors } from '../../spec/ipam.ts';
 import type { View } from '../../store/view.ts';
 
 type Ipv6Config = Required<SubnetConfig>['ipv6'];
@@ -38,7 +38,7 @@ export function ipv6For(
   const others = new Set(Object.values(AuxiliaryAddresses).map(ipNumber));
   let gateway = block.first + 1n;
   while (others.has(gateway)) gateway += 1n;
-  requireRoom(IPRange ?? blockText(block), ipv4);
+  requireCapacity(IPRange ?? blockText(block), ipv4);
   return {
     subnet: blockText(block),
     // Normalize the address as Docker Engine does.
@@ -48,7 +48,7 @@ export function ipv6For(
 }
 
 /** Throws if the IPv6 range is smaller than the IPv4 subnet. Each IPv4 address needs a counterpart (`domain/orchestration/network/dual-stack.ts`). */
-function requireRoom(range: string, ipv4: string): void {
+function requireCapacity(range: string, ipv4: string): void {
   const [own, other] = [ipBlock(range), ipBlock(ipv4)];
   if (own === undefined || other === undefined || blockSize(own) >= blockSize(other)) return;
   throw new Fault(
@@ -88,7 +88,7 @@ const subnetSize = 1n << 64n;
 export function checkIpv6Pool(pool: string): void {
   const block = ipBlock(pool);
   const isSmall = block !== undefined && blockSize(block) < subnetSize;
-  const [flaw] = isSmall ? ['each network needs a /64 of it'] : ipamFlaws({ Subnet: pool });
+  const [flaw] = isSmall ? ['each network needs a /64 of it'] : ipamErrors({ Subnet: pool });
   if (flaw !== undefined)
     throw daemonFault('InvalidArgument', `invalid base pool ${pool}: ${flaw}`);
 }

@@ -9,23 +9,23 @@ export class PoolRow implements UniqueNumbers {
   }
 
   has(number: number): boolean {
-    return this.#with(number) !== undefined;
+    return this.#poolContaining(number) !== undefined;
   }
   take(number: number): void {
-    this.#with(number)?.take(number);
+    this.#poolContaining(number)?.take(number);
   }
   skip(number: number): void {
-    this.#with(number)?.skip(number);
+    this.#poolContaining(number)?.skip(number);
   }
   giveBack(number: number): void {
-    this.#with(number)?.giveBack(number);
+    this.#poolContaining(number)?.giveBack(number);
   }
 
   freeCount(drawn: ReadonlySet<number>): number {
     return this.#pools.reduce((sum, pool) => sum + pool.freeCount(drawnFrom(pool, drawn)), 0);
   }
   isFree(number: number, drawn: ReadonlySet<number>): boolean {
-    return this.#with(number)?.isFree(number, drawn) === true;
+    return this.#poolContaining(number)?.isFree(number, drawn) === true;
   }
 
   find(drawn: ReadonlySet<number>): number | undefined {
@@ -36,7 +36,7 @@ export class PoolRow implements UniqueNumbers {
     return undefined;
   }
 
-  #with(number: number): NumberPool | undefined {
+  #poolContaining(number: number): NumberPool | undefined {
     return this.#pools.find((pool) => pool.has(number));
   }
 }

@@ -1,5 +1,5 @@
 import type { Service, Task } from '../../model/objects.ts';
-import { isMeshPort, isOpen, usesMesh } from '../../model/ports.ts';
+import { isMeshPort, needsPublishedPort, usesMesh } from '../../model/ports.ts';
 import { sameData } from '../../common/same-data.ts';
 import { clusterNetworks } from '../../spec/networks.ts';
 import { publishedPorts } from '../../spec/ports.ts';
@@ -54,14 +54,16 @@ export function isAllocated(service: Service, special: SpecialNetworks): boolean
       networks,
     ) &&
     sameData(endpoint.ports, ports) &&
-    !ports.some((port) => isMeshPort(port) && isOpen(port))
+    !ports.some((port) => isMeshPort(port) && needsPublishedPort(port))
   );
 }
 
 /** Returns the protocols of the ports that still need a number. It returns none for an unreadable service, which a pass reports. */
 export function protocolsToAssign(service: Service): readonly string[] {
   try {
-    const open = publishedPorts(service).filter((port) => isMeshPort(port) && isOpen(port));
+    const open = publishedPorts(service).filter(
+      (port) => isMeshPort(port) && needsPublishedPort(port),
+    );
     return open.map(({ Protocol }) => Protocol);
   } catch {
     return [];

@@ -67,12 +67,12 @@ export function orphanedSteps<Image extends LinkedImage>(
 export function withoutRemoved(
   records: readonly ImageRecord[],
   removedIds: readonly string[],
-  keptParentId: string,
+  remainingParentId: string,
 ): readonly ImageRecord[] {
   const rest = records.filter(({ id }) => !removedIds.includes(id));
-  if (keptParentId === '' || rest.some(({ id }) => id === keptParentId)) return rest;
+  if (remainingParentId === '' || rest.some(({ id }) => id === remainingParentId)) return rest;
   const build = records.find(
-    (one) => removedIds.includes(one.id) && isRecordedStep([one], keptParentId),
+    (one) => removedIds.includes(one.id) && isRecordedStep([one], remainingParentId),
   );
-  return build === undefined ? rest : [...rest, { ...build, name: '', id: keptParentId }];
+  return build === undefined ? rest : [...rest, { ...build, name: '', id: remainingParentId }];
 }

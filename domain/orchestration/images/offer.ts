@@ -62,7 +62,13 @@ export const aliasOf = (name: string, key: string): string =>
 const configFields = ['Cmd', 'Entrypoint', 'Env', 'Labels', 'User', 'WorkingDir'] as const;
 
 /** Returns a text that is equal for equal images. It covers their layers, and how they start. */
-export const likeness = ({ Architecture, Os, Created, RootFS, Config }: InspectedImage): string =>
+export const fingerprint = ({
+  Architecture,
+  Os,
+  Created,
+  RootFS,
+  Config,
+}: InspectedImage): string =>
   JSON.stringify([
     Architecture,
     Os,
@@ -81,7 +87,7 @@ function sorted(value: unknown): unknown {
  * Reports whether a node may serve the image to others. It may not if a registry has the image, because the registry decides who gets it,
  * by the service's credentials. The containerd store has a digest for every image, so its exports are checked too (`mayBeOfRegistry`).
  */
-export const mayBeGiven = ({
+export const isShareable = ({
   Id,
   RepoDigests,
 }: Pick<InspectedImage, 'Id' | 'RepoDigests'>): boolean =>
@@ -103,18 +109,18 @@ export const platformName = ({ os, architecture }: ImageOffer['platform']): stri
  * Returns the sources that offer one and the same image. Nodes may have different images under the same name: then the one that the
  * service has pinned is chosen, or else the newest. Nodes that have the whole image come first.
  */
-export function sourcesOfOne(
+export function sourcesOfBestImage(
   sources: readonly ImageSource[],
   platform: ImageOffer['platform'] | undefined,
-  meant: readonly PinnedImage[] = [],
+  pinned: readonly PinnedImage[] = [],
 ): readonly ImageSource[] {
   const fitting = sources.filter(
     (source) => platform === undefined || platformName(source.platform) === platformName(platform),
   );
-  const isMeant = ({ key }: ImageSource): boolean => meant.some((image) => image.key === key);
+  const isPinned = ({ key }: ImageSource): boolean => pinned.some((image) => image.key === key);
   const [newest] = fitting.toSorted(
     (a, b) =>
-      Number(isMeant(b)) - Number(isMeant(a)) ||
+      Number(isPinned(b)) - Number(isPinned(a)) ||
       b.createdAt - a.createdAt ||
       (a.key < b.key ? -1 : 1),
   );
@@ -124,12 +130,12 @@ export function sourcesOfOne(
 }
 
 /** Returns the images to which a name currently resolves: the newest one of each platform. */
-export function imagesMeant(sources: readonly ImageSource[]): readonly LocalImage[] {
+export function newestImagePerPlatform(sources: readonly ImageSource[]): readonly LocalImage[] {
   const byPlatform = new Map(sources.map(({ platform }) => [platformName(platform), platform]));
   return [...byPlatform]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([name, platform]) => {
-      const [source] = sourcesOfOne(sources, platform);
+      const [source] = sourcesOfBestImage(sources, platform);
       return source === undefined ? [] : [{ platform: name, key: source.key, id: source.id }];
     });
 }

@@ -44,7 +44,7 @@ const blockPieces = 8;
 /** How many of the next pieces are candidates. Pieces arrive roughly in order, so that the layer can be hashed meanwhile. */
 const windowPieces = 64;
 /** A rank penalty that puts nodes with the whole layer last. It exceeds the number of requests to one node. */
-const wholeLast = 1_000;
+const wholeLayerPenalty = 1_000;
 
 /**
  * Chooses the next pieces to fetch, and the node to fetch them from. Nodes that have the whole layer send those first that no other node has or
@@ -69,10 +69,11 @@ export function choosePieces<H extends Holder>(
     for (let piece = 0; piece < own.length; piece++)
       if (isWanted(holder, piece)) wanted.push(piece);
     const fresh = isWhole(holder) ? wanted.filter((piece) => copies[piece] === 0) : [];
-    const first = fresh.length > 0 ? ofShare(fresh, share) : rarest(wanted, copies, share.random);
+    const first =
+      fresh.length > 0 ? nextOfShare(fresh, share) : rarest(wanted, copies, share.random);
     if (first === undefined) return [];
     const isNew = fresh.length > 0 && holder.running === 0;
-    const rank = holder.running + (isWhole(holder) ? (isNew ? -1 : wholeLast) : 0);
+    const rank = holder.running + (isWhole(holder) ? (isNew ? -1 : wholeLayerPenalty) : 0);
     return [{ holder, first, rank }];
   });
   const [best] = choices.toSorted((a, b) => a.rank - b.rank);
@@ -98,7 +99,7 @@ const oneOf = (pieces: readonly number[], random: number): number | undefined =>
   pieces[Math.floor(random * pieces.length)];
 
 /** Returns the first piece of this node's share or, when that share is done, a random one of the next pieces. */
-const ofShare = (
+const nextOfShare = (
   pieces: readonly number[],
   { index, of, random }: PieceShare,
 ): number | undefined =>

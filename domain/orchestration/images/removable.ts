@@ -46,7 +46,7 @@ export function withRecord(
   const others = records
     .map((one) => (one.name === added.name ? { ...one, name: '' } : one))
     .filter(({ name, id }) => name !== '' || id !== added.id);
-  return [...others, isOwnTag ? added : { ...added, name: '' }].slice(-limits.imagesFetchedKept);
+  return [...others, isOwnTag ? added : { ...added, name: '' }].slice(-limits.imageRecordsMax);
 }
 
 /** Records the origin of an unchanged build, which a version before 0.6 may have recorded without one. */
@@ -58,7 +58,7 @@ function withSwarmOrigin(
   if (origin !== 'swarm') return records;
   if (records.some((one) => one.id === id))
     return records.map((one) => (one.id === id ? { origin, ...one } : one));
-  return [...records, { ...added, name: '' }].slice(-limits.imagesFetchedKept);
+  return [...records, { ...added, name: '' }].slice(-limits.imageRecordsMax);
 }
 
 /**

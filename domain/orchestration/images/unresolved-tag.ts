@@ -16,7 +16,13 @@ import { registryHostOf, shortImageName } from '../../spec/image.ts';
 import type { View } from '../../store/view.ts';
 import { loginFor } from './credentials.ts';
 import { imagesInUse } from './in-use.ts';
-import { imageOf, isSameInFile, keptWarning, type SpecImage, withImage } from './kept-digest.ts';
+import {
+  imageOf,
+  isSameInFile,
+  preservedDigestWarning,
+  type SpecImage,
+  withImage,
+} from './preserved-digest.ts';
 
 export type LookupFailure = 'refused' | 'missing' | 'unavailable';
 
@@ -47,7 +53,7 @@ export function wasLookedUp(spec: unknown, before: ServiceSpec | undefined): boo
  * Restores the image's platforms, which the docker CLI omits if it keeps a digest or cannot look it up.
  * Without them, the spec would count as a new version.
  */
-export function withKeptPlatforms(spec: unknown, before: ServiceSpec | undefined): unknown {
+export function withPreservedPlatforms(spec: unknown, before: ServiceSpec | undefined): unknown {
   const [sent, present] = [imageOf(spec), imageOf(before)];
   const isFromDeploy = plainFields(spec)?.['ResolveImage'] !== undefined;
   const isOmitted = sent.Image === present.Image && sent.Platforms === undefined;
@@ -135,28 +141,29 @@ export function resolutionOf(
 
   const present = imageOf(before);
   const hasDigest = isDigestOf(tag, present.Image);
-  const kept = hasDigest ? withImage(spec, present) : spec;
+  const withCurrentDigest = hasDigest ? withImage(spec, present) : spec;
   const failure = (reason: string): Resolution => {
     const advice = `Run "natswarm registry login ${shellWord(registryHostOf(tag))}"`;
     // The docker CLI still looks up an image whose name is new in the file.
     const alternative = isSameInFile(spec, before)
       ? ', or add "--resolve-image changed" to keep all current digests, even of tags that were pushed again'
       : '';
-    return { spec: kept, imageError: `${tag}: ${reason}. ${advice}${alternative}` };
+    return { spec: withCurrentDigest, imageError: `${tag}: ${reason}. ${advice}${alternative}` };
   };
   if (lookup.outcome === 'refused') return failure('the registry refused every credential');
   if (!hasDigest) return { spec };
   if (lookup.outcome === 'unavailable' && isMoving)
     return {
-      spec: kept,
-      warning: `${keptWarning(tag)}, which may be outdated`,
+      spec: withCurrentDigest,
+      warning: `${preservedDigestWarning(tag)}, which may be outdated`,
       unresolvedTag: tag,
     };
-  if (lookup.outcome === 'unavailable') return { spec: kept, warning: keptWarning(tag) };
+  if (lookup.outcome === 'unavailable')
+    return { spec: withCurrentDigest, warning: preservedDigestWarning(tag) };
   if (!lookup.isDeleted)
     return failure('the registry no longer has this tag, or hides it from an expired login');
   return {
-    spec: kept,
+    spec: withCurrentDigest,
     warning: `image ${tag} is no longer in its registry, so the service keeps its current digest. Push the tag again, or its tasks may start only on nodes that have the image`,
   };
 }

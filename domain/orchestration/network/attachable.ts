@@ -4,7 +4,7 @@ import type { ContainerSpec } from '../../model/spec.ts';
 import type { View } from '../../store/view.ts';
 
 /** A node's request to attach a user's container to networks of the cluster. */
-export interface AttachAsk {
+export interface AttachRequest {
   /** IDs or names of attachable networks. */
   readonly networks: readonly string[];
   /** DNS names of the container on these networks. */
@@ -22,11 +22,12 @@ export const isAttachment = ({ spec }: Pick<Task, 'spec'>): boolean =>
   spec.Runtime === attachmentRuntime;
 
 /** Returns the network with this ID or name. Throws if it does not exist or is not attachable. */
-export function attachableCalled(view: View, word: string): Network {
-  const [network] = [view.get('network', word), ...view.where('network', 'name', word)].filter(
-    (found) => found !== undefined,
-  );
-  if (network === undefined) throw daemonFault('NotFound', `network ${word} not found`);
+export function requireAttachableNetwork(view: View, idOrName: string): Network {
+  const [network] = [
+    view.get('network', idOrName),
+    ...view.where('network', 'name', idOrName),
+  ].filter((found) => found !== undefined);
+  if (network === undefined) throw daemonFault('NotFound', `network ${idOrName} not found`);
   if (!network.spec.Attachable)
     throw new Fault('PermissionDenied', `network ${network.spec.Name} not manually attachable`);
   return network;

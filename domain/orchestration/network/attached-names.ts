@@ -1,7 +1,7 @@
 import { daemonFault } from '../../common/errors.ts';
 import type { View } from '../../store/view.ts';
 import type { TableRow } from '../../model/network-rows.ts';
-import { type AttachAsk, attachableCalled } from './attachable.ts';
+import { type AttachRequest, requireAttachableNetwork } from './attachable.ts';
 import { tableOf } from './table.ts';
 
 const namesOf = (row: TableRow): readonly string[] =>
@@ -21,11 +21,11 @@ function spellingsOf(row: TableRow, network: string): readonly string[] {
 export function heldNames(
   view: View,
   nodeId: string,
-  { networks, names }: Pick<AttachAsk, 'networks' | 'names'>,
+  { networks, names }: Pick<AttachRequest, 'networks' | 'names'>,
 ): readonly string[] {
   const held = new Set<string>();
-  for (const word of networks) {
-    const { id, spec } = attachableCalled(view, word);
+  for (const idOrName of networks) {
+    const { id, spec } = requireAttachableNetwork(view, idOrName);
     for (const row of tableOf(view, id)) {
       const taken = new Set(spellingsOf(row, spec.Name));
       const name = names.find((one) => taken.has(one.toLowerCase()));

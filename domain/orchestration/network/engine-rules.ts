@@ -11,28 +11,28 @@ export interface IptablesRules {
 const userJump = '-A FORWARD -j DOCKER-USER';
 
 /** Reports whether a rule belongs to the engine: its chains, jumps to them, and masquerading of containers. */
-const isEngines = (line: string): boolean =>
+const isEngineRule = (line: string): boolean =>
   /^-N DOCKER|^-A DOCKER|^-A (FORWARD|PREROUTING|OUTPUT) .*-j DOCKER|^-A POSTROUTING .*-j MASQUERADE$/.test(
     line,
   );
 
 /** Reports whether the rules that the engine creates only at startup exist. */
-export const isWhole = ({ filter, nat }: IptablesRules): boolean =>
+export const hasStartupRules = ({ filter, nat }: IptablesRules): boolean =>
   filter.includes(userJump) &&
-  nat.some((line) => line.startsWith('-A PREROUTING ') && isEngines(line));
+  nat.some((line) => line.startsWith('-A PREROUTING ') && isEngineRule(line));
 
 /** Reports whether FORWARD has lost all jumps to the engine's chains. A starting engine removes only one at a time. */
 export const isFlushed = ({ filter }: IptablesRules): boolean =>
   !rulesIn(filter, 'FORWARD').some((rule) => rule.includes('-j DOCKER'));
 
 /** Returns the input of `iptables-restore --noflush` that restores the missing rules. */
-export function restoration(known: IptablesRules, left: IptablesRules): string {
+export function restoreScript(known: IptablesRules, remaining: IptablesRules): string {
   const wanted: IptablesRules = {
-    filter: filterRules(known.filter, left.filter),
-    nat: known.nat.filter(isEngines),
+    filter: filterRules(known.filter, remaining.filter),
+    nat: known.nat.filter(isEngineRule),
   };
   const texts = (['filter', 'nat'] as const).flatMap((table) => {
-    const present = new Set(left[table]);
+    const present = new Set(remaining[table]);
     const commands = wanted[table].filter((line) => !present.has(line)).map(commandFor);
     return commands.length === 0 ? [] : [`*${table}`, ...commands, 'COMMIT'];
   });
@@ -50,11 +50,13 @@ const commandFor = (line: string): string =>
  * Returns the engine's rules and the user's rules in DOCKER-USER. If a firewall reload has filled that chain, its earlier rules are
  * obsolete. Otherwise they are restored with the deleted chains that they jump to, such as fail2ban's.
  */
-function filterRules(known: readonly string[], left: readonly string[]): readonly string[] {
-  const isReloaded = rulesIn(left, 'DOCKER-USER').some((rule) => !isOwnRule(rule));
+function filterRules(known: readonly string[], remaining: readonly string[]): readonly string[] {
+  const isReloaded = rulesIn(remaining, 'DOCKER-USER').some((rule) => !isOwnRule(rule));
   if (isReloaded)
-    return known.filter((line) => isEngines(line) && !line.startsWith('-A DOCKER-USER '));
-  const deleted = new Set(known.filter((line) => line.startsWith('-N ') && !left.includes(line)));
+    return known.filter((line) => isEngineRule(line) && !line.startsWith('-A DOCKER-USER '));
+  const deleted = new Set(
+    known.filter((line) => line.startsWith('-N ') && !remaining.includes(line)),
+  );
   // the loop also visits the chains that it adds
   const userChains = new Set(['DOCKER-USER']);
   for (const chain of userChains)
@@ -62,5 +64,5 @@ function filterRules(known: readonly string[], left: readonly string[]): readonl
       const target = rule.split(' ').at(-1) ?? '';
       if (deleted.has(`-N ${target}`)) userChains.add(target);
     }
-  return known.filter((line) => isEngines(line) || userChains.has(line.split(' ')[1] ?? ''));
+  return known.filter((line) => isEngineRule(line) || userChains.has(line.split(' ')[1] ?? ''));
 }

@@ -4,7 +4,7 @@ import type { View } from '../../store/view.ts';
 import { ingressOf } from './table.ts';
 
 /** Returns the networks through which clients reach the service: those with a virtual IP, and ingress if it publishes ports there. */
-export function entrancesOf(view: View, { endpoint }: Service): readonly string[] {
+export function clientNetworksOf(view: View, { endpoint }: Service): readonly string[] {
   if (endpoint === undefined) return [];
   const ingress = endpoint.ports.some(isMeshPort) ? ingressOf(view) : undefined;
   return [...(ingress ? [ingress.id] : []), ...endpoint.virtualIps.map((ip) => ip.networkId)];

@@ -2,7 +2,7 @@
 import { Fault } from '../../common/errors.ts';
 import { nodeNameOf } from '../../model/node-names.ts';
 import type { Node } from '../../model/objects.ts';
-import { hostPorts, isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import { hostPorts, isMeshPort, needsPublishedPort, portKey } from '../../model/ports.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
 import { publishingOf, splitByBinding, takeOverLabel } from '../../spec/labels/publish.ts';
 import type { Change } from '../../store/changes.ts';
@@ -34,7 +34,7 @@ export const meshPortsOf = (row: Parameters<typeof publishedPortsOf>[0]): readon
   publishedPortsOf(row).map((port) => ({ key: portKey(port), bind: port.bind ?? '' }));
 
 /** Returns the `wanted` ports that would become reachable at an address where the ports in `had` are not. */
-export function newAmong(
+export function newlyExposedPorts(
   wanted: readonly MeshPort[],
   had: readonly MeshPort[],
 ): readonly MeshPort[] {
@@ -43,7 +43,9 @@ export function newAmong(
 }
 
 function fixedPortsOf({ EndpointSpec, Labels }: ServiceSpec): readonly MeshPort[] {
-  const ports = (EndpointSpec?.Ports ?? []).filter((port) => isMeshPort(port) && !isOpen(port));
+  const ports = (EndpointSpec?.Ports ?? []).filter(
+    (port) => isMeshPort(port) && !needsPublishedPort(port),
+  );
   return meshPortsOf({ ...splitByBinding(ports, Labels), ...publishingOf(Labels) });
 }
 
@@ -52,7 +54,7 @@ function portsAdded(
   before: ServiceSpec | undefined,
 ): readonly MeshPort[] {
   if (!spec?.EndpointSpec?.Ports || publishingOf(spec.Labels).takesOver) return [];
-  return newAmong(fixedPortsOf(spec), before ? fixedPortsOf(before) : []);
+  return newlyExposedPorts(fixedPortsOf(spec), before ? fixedPortsOf(before) : []);
 }
 
 /** Returns the ports that the changes would newly publish, except those whose service may take them over from a host process. */

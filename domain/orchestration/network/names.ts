@@ -65,7 +65,7 @@ export class ClusterNames {
   }
 
   #resolve(client: string, wanted: string): Resolved | undefined {
-    const networks = this.#named(client);
+    const networks = this.#namedNetworksOf(client);
     const { id = '', nodeId = '' } = this.#taskAt(client) ?? {};
     const find = (
       of: (network: NetworkNames) => Resolved | undefined,
@@ -81,7 +81,7 @@ export class ClusterNames {
 
   /** Performs a reverse lookup for a container. Returns the task's or service's name, followed by the network's name. */
   reverse(client: string, address: string): string | undefined {
-    for (const network of this.#named(client)) {
+    for (const network of this.#namedNetworksOf(client)) {
       const name = network.nameOf(address);
       if (name !== undefined) return name;
     }
@@ -91,14 +91,14 @@ export class ClusterNames {
   /** Returns the gateway of the container at `address`, if that shares a node and a network with the client. */
   gatewayOfNeighbour(client: string, address: string): string | undefined {
     const nodeId = this.#taskAt(client)?.nodeId;
-    return this.#named(client)
+    return this.#namedNetworksOf(client)
       .find((network) => network.taskAt(address)?.nodeId === nodeId)
       ?.gatewayOf(address);
   }
 
   /** Reports whether a container may resolve external names. A container that is only on internal networks may not. */
-  mayAskOutside(client: string): boolean {
-    return this.#of(client).some(({ isInternal }) => !isInternal);
+  mayResolveExternal(client: string): boolean {
+    return this.#networksOf(client).some(({ isInternal }) => !isInternal);
   }
 
   /** Returns the ID of the task with this address, which is unique in the cluster. */
@@ -115,8 +115,8 @@ export class ClusterNames {
   }
 
   /** Returns the client's networks that have DNS names, sorted as Docker does: by name, with internal ones last. */
-  #named(client: string): readonly NetworkNames[] {
-    return this.#of(client)
+  #namedNetworksOf(client: string): readonly NetworkNames[] {
+    return this.#networksOf(client)
       .filter(({ hasNames }) => hasNames)
       .toSorted(
         (a, b) => Number(a.isInternal) - Number(b.isInternal) || (a.name < b.name ? -1 : 1),
@@ -124,7 +124,7 @@ export class ClusterNames {
   }
 
   /** Returns all networks of the container with this address. A task has an address on each of its networks. */
-  #of(client: string): readonly NetworkNames[] {
+  #networksOf(client: string): readonly NetworkNames[] {
     const id = this.taskAt(client);
     return id === undefined
       ? []
@@ -157,7 +157,7 @@ class NetworkNames {
   /** Row keys of tasks, by hostname. */
   readonly #hostnames = new Map<string, Set<string>>();
   /** Keys of services and tasks, by address. */
-  readonly #at = new Map<string, string>();
+  readonly #keysByAddress = new Map<string, string>();
   /** Tasks, by service. */
   readonly #tasks = new Map<string, Set<string>>();
   /** The suffix of names on this network, with a dot; '' until its own row exists. */
@@ -181,9 +181,9 @@ class NetworkNames {
     }
     if (row.kind === 'task') add(this.#tasks, row.serviceId, key);
     if (row.kind === 'task' && row.hostname) add(this.#hostnames, row.hostname, key);
-    for (const name of namesOf(row)) add(this.#namesLike(row), name, key);
+    for (const name of namesOf(row)) add(this.#nameIndexFor(row), name, key);
     const address = addressOf(row);
-    if (address !== undefined) this.#at.set(address, key);
+    if (address !== undefined) this.#keysByAddress.set(address, key);
   }
 
   remove(key: string): void {
@@ -192,10 +192,11 @@ class NetworkNames {
     this.#rows.delete(key);
     if (row.kind === 'task') drop(this.#tasks, row.serviceId, key);
     if (row.kind === 'task' && row.hostname) drop(this.#hostnames, row.hostname, key);
-    for (const name of namesOf(row)) drop(this.#namesLike(row), name, key);
+    for (const name of namesOf(row)) drop(this.#nameIndexFor(row), name, key);
     const address = addressOf(row);
     // Another row that came first may already have the address.
-    if (address !== undefined && this.#at.get(address) === key) this.#at.delete(address);
+    if (address !== undefined && this.#keysByAddress.get(address) === key)
+      this.#keysByAddress.delete(address);
   }
 
   hasTask(id: string): boolean {
@@ -203,7 +204,7 @@ class NetworkNames {
   }
 
   taskAt(address: string): TaskRow | undefined {
-    const row = this.#rows.get(this.#at.get(address) ?? '');
+    const row = this.#rows.get(this.#keysByAddress.get(address) ?? '');
     return row?.kind === 'task' ? row : undefined;
   }
 
@@ -221,7 +222,7 @@ class NetworkNames {
   /** Returns the name for a reverse lookup of an IPv4 or IPv6 address. */
   nameOf(given: string): string | undefined {
     const address = given.includes(':') && this.#overlay ? ipv4Of(this.#overlay, given) : given;
-    const row = this.#rows.get(this.#at.get(address ?? '') ?? '');
+    const row = this.#rows.get(this.#keysByAddress.get(address ?? '') ?? '');
     if (row?.kind !== 'task' && row?.kind !== 'service') return undefined;
     // a name that resolves to others is not a name of this container
     if (isAttached(row) && !this.#leadsTo(row)) return undefined;
@@ -290,7 +291,7 @@ class NetworkNames {
     return name.endsWith(this.#suffix) ? name.slice(0, -this.#suffix.length) : undefined;
   }
 
-  #namesLike(row: TableRow): Map<string, Set<string>> {
+  #nameIndexFor(row: TableRow): Map<string, Set<string>> {
     return isAttached(row) ? this.#attached : this.#named;
   }
 
@@ -325,8 +326,8 @@ class NetworkNames {
     const first = rows.find(({ isServing }) => isServing) ?? rows[0];
     if (first === undefined) return undefined;
     const addresses = rows.filter((row) => row.nodeId === first.nodeId).map((row) => row.address);
-    const mayBeOutside = name.includes('.') && first.nodeId !== nodeId;
-    return { addresses, ...(mayBeOutside && { yields: true }) };
+    const mayBeExternal = name.includes('.') && first.nodeId !== nodeId;
+    return { addresses, ...(mayBeExternal && { yields: true }) };
   }
 
   #leadsTo({ name, nodeId, address }: TaskRow): boolean {

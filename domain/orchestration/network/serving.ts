@@ -21,7 +21,7 @@ export function servingChanged(
 ): ServingChange {
   const task = taskOn(view, nodeId, taskId);
   const result = (task.addresses ?? []).map(({ networkId }) => networkId);
-  const isNews = isWanted(task.desired) && (task.isServing === true) !== serving;
+  const isChanged = isWanted(task.desired) && (task.isServing === true) !== serving;
   const fields = { isServing: serving ? true : undefined };
-  return { changes: isNews ? [{ op: 'patch', kind: 'task', id: taskId, fields }] : [], result };
+  return { changes: isChanged ? [{ op: 'patch', kind: 'task', id: taskId, fields }] : [], result };
 }

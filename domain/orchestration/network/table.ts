@@ -9,7 +9,7 @@ import {
 } from '../../model/objects.ts';
 import { isMeshPort } from '../../model/ports.ts';
 import { proxyId } from '../../model/proxy.ts';
-import { isHere, passesChecks } from '../../model/task-phase.ts';
+import { isLiveOnNode, passesChecks } from '../../model/task-phase.ts';
 import { quorumOfTask } from '../replicas/quorum.ts';
 import { resolvesToSelf } from '../../spec/labels/own-name.ts';
 import { publishingOf, splitByBinding } from '../../spec/labels/publish.ts';
@@ -37,7 +37,8 @@ import {
 /** Reports whether clients may be sent to the task, as long as its node is up. */
 export const mayServe = (task: Task): boolean => passesChecks(task) && isWanted(task.desired);
 
-export const isServingHere = (task: Task | undefined): boolean => isHere(task) && mayServe(task);
+export const isServingHere = (task: Task | undefined): boolean =>
+  isLiveOnNode(task) && mayServe(task);
 
 export const serves = (view: View, task: Task): boolean =>
   isServingHere(task) && takesClients(view.node(task.nodeId));
@@ -86,7 +87,8 @@ export function tablesOfNode(view: View, nodeId: string): ReadonlySet<string> {
   if (isOverlay(ingress)) networks.add(ingress.id);
   if (hasNodesTable(view)) networks.add(nodesTableId);
   for (const task of view.tasksOfNode(nodeId))
-    if (isHere(task)) for (const { networkId } of task.addresses ?? []) networks.add(networkId);
+    if (isLiveOnNode(task))
+      for (const { networkId } of task.addresses ?? []) networks.add(networkId);
   return networks;
 }
 
@@ -96,7 +98,7 @@ export function isInUse(view: View, networkId: string): boolean {
   const network = view.get('network', networkId);
   if (!isOverlay(network)) return false;
   if (network.spec.Ingress) return true;
-  for (const task of view.where('task', 'network', networkId)) if (isHere(task)) return true;
+  for (const task of view.where('task', 'network', networkId)) if (isLiveOnNode(task)) return true;
   return false;
 }
 
@@ -106,7 +108,7 @@ export function tableOf(view: View, networkId: string): readonly TableRow[] {
   const network = view.get('network', networkId);
   if (!isOverlay(network)) return [];
   const { Ingress } = network.spec;
-  const tasks = [...view.where('task', 'network', networkId)].filter(isHere);
+  const tasks = [...view.where('task', 'network', networkId)].filter(isLiveOnNode);
   const nodes = Ingress
     ? [...view.list('node')].map(({ id }) => id)
     : new Set(tasks.map(({ nodeId }) => nodeId));
@@ -182,7 +184,7 @@ const rowOfNode = (
 
 function hasTaskOn(view: View, nodeId: string, networkId: string): boolean {
   for (const task of view.tasksOfNode(nodeId))
-    if (isHere(task) && addressOn(task, networkId) !== undefined) return true;
+    if (isLiveOnNode(task) && addressOn(task, networkId) !== undefined) return true;
   return false;
 }
 
@@ -244,7 +246,7 @@ function namesOf(
 }
 
 function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): TaskRow | undefined {
-  if (!isHere(task)) return undefined;
+  if (!isLiveOnNode(task)) return undefined;
   const address = addressOn(task, network.id);
   if (address === undefined) return undefined;
   return {

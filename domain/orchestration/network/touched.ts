@@ -1,7 +1,7 @@
 import { isUnreachable, takesClients } from '../../model/node-state.ts';
 import { entryIn } from '../../common/maps.ts';
 import type { Node, Service, Task } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
 import type { Applied } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
@@ -106,15 +106,15 @@ function touchService(
 
 /** Marks the rows that a task's change affects. A task's addresses and node do not change once assigned. */
 function touchTask(before: Task | undefined, after: Task | undefined, touch: Touch): void {
-  const isMoving = isHere(before) !== isHere(after);
-  const isOther =
-    isHere(before) &&
-    isHere(after) &&
+  const isMoving = isLiveOnNode(before) !== isLiveOnNode(after);
+  const hasRowChanged =
+    isLiveOnNode(before) &&
+    isLiveOnNode(after) &&
     (mayServe(before) !== mayServe(after) ||
       isWanted(before.desired) !== isWanted(after.desired) ||
       before.status.container?.id !== after.status.container?.id);
   const task = after ?? before;
-  if (task === undefined || !(isMoving || isOther)) return;
+  if (task === undefined || !(isMoving || hasRowChanged)) return;
   for (const { networkId } of task.addresses ?? []) {
     touch(networkId, 'task', task.id);
     if (isMoving) touch(networkId, 'node', task.nodeId);
@@ -128,7 +128,7 @@ function touchNode(
   touch: Touch,
 ): void {
   const id = after?.id ?? before?.id ?? '';
-  if (isOtherNode(before, after))
+  if (hasNodeRowChanged(before, after))
     for (const networkId of tablesOfNode(view, id)) touch(networkId, 'node', id);
   const affectsTasks =
     takesClients(before) !== takesClients(after) ||
@@ -138,12 +138,12 @@ function touchNode(
     before?.description !== after?.description;
   if (!affectsTasks) return;
   for (const task of view.tasksOfNode(id))
-    if (isHere(task))
+    if (isLiveOnNode(task))
       for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
 }
 
 /** Reports whether a field of the node's row has changed. */
-const isOtherNode = (before: Node | undefined, after: Node | undefined): boolean =>
+const hasNodeRowChanged = (before: Node | undefined, after: Node | undefined): boolean =>
   before === undefined ||
   after === undefined ||
   before.mesh !== after.mesh ||

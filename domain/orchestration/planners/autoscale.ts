@@ -73,8 +73,8 @@ export function demandOf(
   const [first, ...others] = demands;
   if (first === undefined) return undefined;
   // A target whose metric is unknown may need any number of tasks.
-  const isWhole = demands.length === targets.length;
-  const most = isWhole ? Math.max(...demands.map((demand) => demand.most)) : Infinity;
+  const hasAllMetrics = demands.length === targets.length;
+  const most = hasAllMetrics ? Math.max(...demands.map((demand) => demand.most)) : Infinity;
   return { ...others.reduce((a, b) => (b.least > a.least ? b : a), first), most };
 }
 
@@ -122,7 +122,7 @@ export const withDemand = (demands: readonly Demand[], next: Demand): readonly D
 ];
 
 /** Returns the demands of the last `ms`. Returns none if they do not reach back that far, or were unknown for half of the time. */
-function lasting(demands: readonly Demand[], ms: number, now: number): readonly Demand[] {
+function demandsCovering(demands: readonly Demand[], ms: number, now: number): readonly Demand[] {
   const first = demands[0];
   if (first === undefined || first.at > now - ms) return [];
   const recent = demands.filter(({ at }) => at > now - ms);
@@ -137,14 +137,14 @@ export function replicasFor(
   now: number,
 ): number {
   // At least one task remains. Only sleep.ts scales a service to zero, when it has no connections.
-  const within = (count: number): number => Math.min(max, Math.max(min, count, 1));
-  const recent = lasting(demands, growAfterMs, now);
+  const clamp = (count: number): number => Math.min(max, Math.max(min, count, 1));
+  const recent = demandsCovering(demands, growAfterMs, now);
   const growth = Math.min(...recent.map(({ least }) => least));
   if (recent.length > 0 && growth > current)
-    return within(Math.min(growth, Math.max(current * 2, current + stepMin)));
-  const older = lasting(demands, shrinkAfterMs, now);
-  const rest = Math.max(...older.map(({ most }) => most));
-  return within(older.length > 0 ? Math.min(current, rest) : current);
+    return clamp(Math.min(growth, Math.max(current * 2, current + stepMin)));
+  const older = demandsCovering(demands, shrinkAfterMs, now);
+  const peakDemand = Math.max(...older.map(({ most }) => most));
+  return clamp(older.length > 0 ? Math.min(current, peakDemand) : current);
 }
 
 /**

@@ -89,7 +89,7 @@ export function canariesFirst(
     const waiting = Math.max(1, outdated.length);
     if (
       canaries.length > 0 &&
-      !(haveRun(builder, canaries, waiting) && isChecked(builder, waiting))
+      !(haveCanariesPassed(builder, canaries, waiting) && isChecked(builder, waiting))
     )
       return [];
   }
@@ -112,7 +112,11 @@ function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): voi
 }
 
 /** Reports whether every canary has run without interruption for the configured wait. If not, it notes the reason in the plan. */
-function haveRun(builder: ServicePlanBuilder, canaries: readonly Slot[], waiting: number): boolean {
+function haveCanariesPassed(
+  builder: ServicePlanBuilder,
+  canaries: readonly Slot[],
+  waiting: number,
+): boolean {
   const { service, now } = builder;
   const canary = canaryOf(service.spec.Labels);
   const waitMs = canary === undefined ? 0 : (canary.waitMs ?? rolloutOf(service).monitorMs);

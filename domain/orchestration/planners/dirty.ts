@@ -27,14 +27,14 @@ export function specDifference(
     placement: !sameData(wanted.Placement, found.Placement),
     registryAuth: !sameData(wanted.ContainerSpec.PullOptions, found.ContainerSpec.PullOptions),
     rest:
-      !sameData(remainder(wanted), remainder(found)) ||
+      !sameData(comparableSpec(wanted), comparableSpec(found)) ||
       !sameData(permissionsIn(service.spec.Labels), permissionsIn(task.serviceLabels)) ||
-      !sameData(endpoint(service.spec.EndpointSpec), endpoint(task.endpoint)),
+      !sameData(comparableEndpoint(service.spec.EndpointSpec), comparableEndpoint(task.endpoint)),
   };
 }
 
 /** Returns a task spec without the parts that are compared separately or not at all. */
-const remainder = (spec: TaskSpec): object => ({
+const comparableSpec = (spec: TaskSpec): object => ({
   ...spec,
   Placement: undefined,
   ContainerSpec: {
@@ -45,7 +45,7 @@ const remainder = (spec: TaskSpec): object => ({
   },
 });
 
-const endpoint = (spec: EndpointSpec | undefined): object => ({
+const comparableEndpoint = (spec: EndpointSpec | undefined): object => ({
   Mode: spec?.Mode ?? 'vip',
   Ports: sortedPorts(spec),
 });

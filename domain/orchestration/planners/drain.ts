@@ -21,7 +21,7 @@ import {
  * Reports whether a task stays on its drained node until its replacement runs, as tasks of services with start-first updates do. If
  * the replacement cannot start soon, the task leaves anyway, because a drained node must become empty.
  */
-export function staysForNow(builder: ServicePlanBuilder, task: Task): boolean {
+export function staysUntilReplaced(builder: ServicePlanBuilder, task: Task): boolean {
   const node = builder.nodeOf(task);
   const isLeaving =
     node?.spec.Availability === 'drain' &&
@@ -48,12 +48,12 @@ function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
       : service.spec.UpdateConfig?.Order === 'start-first' && mayOverlap(view, service)) &&
     !isPaused(service) &&
     !isGated(service) &&
-    !isHeldUp(builder)
+    !awaitsUpdateWindow(builder)
   );
 }
 
 /** Reports whether the running update is waiting for its update window. */
-function isHeldUp(builder: ServicePlanBuilder): boolean {
+function awaitsUpdateWindow(builder: ServicePlanBuilder): boolean {
   const { service, now } = builder;
   if (!isActive(service) || isRollback(service) || isWindowOpen(service, builder.wallNow))
     return false;
@@ -82,7 +82,7 @@ export function moveFromDrained(builder: ServicePlanBuilder, slots: readonly Slo
   const leaving: string[] = [];
   for (const { tasks } of slots)
     for (const task of tasks)
-      if (isWanted(task.desired) && staysForNow(builder, task)) leaving.push(task.id);
+      if (isWanted(task.desired) && staysUntilReplaced(builder, task)) leaving.push(task.id);
   if (leaving.length === 0) return;
   builder.patchService({
     moving: leaving.slice(0, limits.movesMax),

@@ -56,7 +56,7 @@ export function planEvidence(view: View, { now }: Context): Plan {
 /** Returns when the leader recorded the task's end, ms. The time in the status is not used, because it is from the node's clock. */
 const endedAt = ({ meta }: Task): number => meta.updatedAt;
 
-const expiryOf = (task: Task): number => endedAt(task) + limits.evidenceKeptMs;
+const expiryOf = (task: Task): number => endedAt(task) + limits.evidenceRetentionMs;
 
 function mayBeKept(view: View, task: Task, now: number): boolean {
   const service = view.service(task.serviceId);
@@ -106,13 +106,13 @@ function isFirstFailure(task: Task): boolean {
  * Reports whether `task` should replace the kept one. The later failure wins, except among replicas that begin to fail together: the
  * first of them is the likely cause.
  */
-function supersedes(service: Service, task: Task, kept: Task): boolean {
-  const laterByMs = endedAt(task) - endedAt(kept);
+function supersedes(service: Service, task: Task, evidenceTask: Task): boolean {
+  const laterByMs = endedAt(task) - endedAt(evidenceTask);
   const isSameIncident =
     scheduleOf(service.spec) === undefined &&
-    task.run === kept.run &&
-    taskName(task) !== taskName(kept) &&
+    task.run === evidenceTask.run &&
+    taskName(task) !== taskName(evidenceTask) &&
     Math.abs(laterByMs) < failureWindowMs &&
-    sameData(task.spec, kept.spec);
+    sameData(task.spec, evidenceTask.spec);
   return isSameIncident ? laterByMs < 0 : laterByMs > 0;
 }

@@ -8,7 +8,7 @@ import { withSortedPorts } from '../../model/ports.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
 import { type Template, templateFrom } from '../../model/template.ts';
 import { replicasIn } from '../replicas/exits.ts';
-import { earlyCrashMs, isWell } from '../replicas/health.ts';
+import { earlyCrashMs, isHealthyReplica } from '../replicas/health.ts';
 import { sameData } from '../../common/same-data.ts';
 import { canaryOf } from '../../spec/labels/canary.ts';
 import { jobBefore, updateCheckOf } from '../../spec/labels/gate.ts';
@@ -57,17 +57,19 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
   const isSame = isSameVersion(spec, service.spec);
   const continues =
     isSame && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
-  const kept =
+  const retainedPrevious =
     isGated(service) || (continues && !isRollback(service)) ? service.previousSpec : undefined;
-  const previousSpec = kept ? withNewerAuth(kept, service.spec) : service.spec;
+  const previousSpec = retainedPrevious
+    ? withNewerAuth(retainedPrevious, service.spec)
+    : service.spec;
   const fields = { spec, previousSpec, updateStatus: undefined };
-  if (!hasGates(spec) || (isSame && !continues && kept === undefined))
+  if (!hasGates(spec) || (isSame && !continues && retainedPrevious === undefined))
     return { ...fields, updateProgress: undefined };
   const isReturn = !isSame && isSameVersion(spec, fields.previousSpec);
   const updateProgress = {
     failed: 0,
     total: 0,
-    stableVersion: kept === undefined ? service.specVersion : stableVersionOf(service),
+    stableVersion: retainedPrevious === undefined ? service.specVersion : stableVersionOf(service),
     ...(isSame && progress?.job?.isDone === true && { job: progress.job }),
     ...((continues || isReturn) && { hasPassed: true as const }),
   };
@@ -112,7 +114,10 @@ function hasObsoletePause(view: View, service: Service, now: number): boolean {
   if (!isPaused(service) || isGated(service)) return false;
   if (outdatedTasksOf(view, service).length > 0) return false;
   const replicas = replicasIn(view, service, now);
-  return replicas.length > 0 && replicas.every((one) => isWell(one) && one.forMs >= earlyCrashMs);
+  return (
+    replicas.length > 0 &&
+    replicas.every((one) => isHealthyReplica(one) && one.forMs >= earlyCrashMs)
+  );
 }
 
 const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => ({

@@ -25,12 +25,13 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
   const { view, service } = builder;
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   const slots: Slot[] = [];
-  const isSpare = spareProxyNodes(builder, constraints);
+  const isUnneededForProxy = unneededProxyNodes(builder, constraints);
   for (const node of view.list('node')) {
-    if (isDrained(node)) withdraw(builder, node);
-    else if (recordErrorOf(node) !== undefined) leave(builder, node);
-    else if (!nodeMatches(constraints, node) || isSpare(node)) withdraw(builder, node);
-    else if (isDown(node) || isPaused(node)) leaveOne(builder, node);
+    if (isDrained(node)) shutDownTasksOn(builder, node);
+    else if (recordErrorOf(node) !== undefined) keepUnreadableNode(builder, node);
+    else if (!nodeMatches(constraints, node) || isUnneededForProxy(node))
+      shutDownTasksOn(builder, node);
+    else if (isDown(node) || isPaused(node)) keepOneTask(builder, node);
     else {
       const slot = builder.slot(node.id);
       if (newestOf(slot) !== undefined) slots.push(slot);
@@ -74,7 +75,7 @@ const isPaused = ({ spec }: Node): boolean => spec.Availability === 'pause';
  * sites on encrypted networks, so the routing mesh should send visitors to the other proxies. Such a proxy runs only while no other
  * node can have one, and until that one runs.
  */
-function spareProxyNodes(
+function unneededProxyNodes(
   { view, service, slots }: ServicePlanBuilder,
   constraints: readonly Constraint[],
 ): (node: Node) => boolean {
@@ -83,24 +84,26 @@ function spareProxyNodes(
     const slot = slots.get(id);
     return slot ? wantedOf(slot) : [];
   };
-  const better = [...view.list('node')].filter(
+  const encryptingNodes = [...view.list('node')].filter(
     (node) =>
       canEncrypt(view, node) && !isDrained(node) && !isDown(node) && nodeMatches(constraints, node),
   );
-  const isServed = better.flatMap(tasksOn).some(({ status }) => status.state === 'running');
-  const isComing = better.some((node) => !isPaused(node));
+  const isServed = encryptingNodes
+    .flatMap(tasksOn)
+    .some(({ status }) => status.state === 'running');
+  const isComing = encryptingNodes.some((node) => !isPaused(node));
   return (node) =>
     !canEncrypt(view, node) && (isServed || (isComing && tasksOn(node).length === 0));
 }
 
 /** Keeps what runs on a node whose attributes are unknown. */
-function leave(builder: ServicePlanBuilder, node: Node): void {
+function keepUnreadableNode(builder: ServicePlanBuilder, node: Node): void {
   builder.note({ kind: 'slot-unreadable', node: node.id });
-  leaveOne(builder, node);
+  keepOneTask(builder, node);
 }
 
 /** Stops the tasks that are lost, and finishes a start-first step that had begun, so that only one task remains. */
-function leaveOne(builder: ServicePlanBuilder, node: Node): void {
+function keepOneTask(builder: ServicePlanBuilder, node: Node): void {
   const slot = builder.slots.get(node.id);
   if (slot === undefined) return;
   for (const task of wantedOf(slot))
@@ -112,7 +115,7 @@ function leaveOne(builder: ServicePlanBuilder, node: Node): void {
   for (const task of wanted.slice(0, -1)) builder.shutdown(slot, task);
 }
 
-function withdraw(builder: ServicePlanBuilder, node: Node): void {
+function shutDownTasksOn(builder: ServicePlanBuilder, node: Node): void {
   const slot = builder.slots.get(node.id);
   if (slot === undefined) return;
   for (const task of slot.tasks) builder.shutdown(slot, task);

@@ -26,17 +26,18 @@ export function pruneHistory(builder: ServicePlanBuilder, slot: Slot): void {
     if (task.desired === 'remove') builder.remove(slot, task);
     else if (isDisposable(task) && task.status.state === 'orphaned') builder.delete(slot, task);
   }
-  const kept = slot.tasks.filter((task) => task.desired !== 'remove');
+  const remaining = slot.tasks.filter((task) => task.desired !== 'remove');
   const limit = retention(builder);
   // The update's delay counts from the end of its step.
   const step = isActive(builder.service) ? stepOf(builder, slot) : undefined;
-  const over = kept.filter(
+  const ended = remaining.filter(
     (task) => isDisposable(task) && task !== step && isOver(builder.view, task),
   );
   // Restart attempts are counted from the history, so other tasks are deleted first. The newest task counts too.
-  const counted = over.filter((task) => countsAsAttempt(builder, task));
-  const others = over.filter((task) => !countsAsAttempt(builder, task));
-  for (const task of others.slice(0, Math.max(0, kept.length - limit))) builder.delete(slot, task);
+  const counted = ended.filter((task) => countsAsAttempt(builder, task));
+  const others = ended.filter((task) => !countsAsAttempt(builder, task));
+  for (const task of others.slice(0, Math.max(0, remaining.length - limit)))
+    builder.delete(slot, task);
   for (const task of counted.slice(0, Math.max(0, counted.length + 1 - limit)))
     builder.delete(slot, task);
 }

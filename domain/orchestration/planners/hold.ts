@@ -7,7 +7,7 @@ import type { Node, Service, Task } from '../../model/objects.ts';
 import type { Absence } from '../../model/outage.ts';
 import { reasonText } from '../../model/reason.ts';
 import { recordErrorOf } from '../../model/record-error.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
 import { outageGraceIn, outageGraceLabel } from '../../spec/labels/outage.ts';
@@ -64,7 +64,7 @@ export function holdOf(
   const service = view.service(task.serviceId);
   // a global task never moves away from its volumes
   if (service && isGlobal(service))
-    return isHere(task) ? onlyNodeHold(view, node, main, now, places) : undefined;
+    return isLiveOnNode(task) ? onlyNodeHold(view, node, main, now, places) : undefined;
   return (
     writerHold(view, task) ??
     volumeHold(view, node, task, main, now) ??
@@ -83,7 +83,8 @@ function writerHold(view: View, task: Task): Hold | undefined {
  */
 export function longGraceText(view: View, task: Task): string | undefined {
   const node = view.node(task.nodeId);
-  if (node?.heldUntil === undefined || !isHere(task) || isLostWith(node, task)) return undefined;
+  if (node?.heldUntil === undefined || !isLiveOnNode(task) || isLostWith(node, task))
+    return undefined;
   const { until } = graceOf(view, node, task);
   if (until <= expectedUntil(node)) return undefined;
   return `node ${hostOfNode(view, node.id)} is down; the task may not be running, but ${outageGraceLabel} keeps it there at least until ${new Date(until).toJSON()}`;
@@ -114,7 +115,7 @@ function graceOf(view: View, node: Node, task: Task): Hold {
   const service = view.service(task.serviceId);
   const mayStayLong =
     service !== undefined &&
-    isAtWork(service, task) &&
+    wasRunning(service, task) &&
     !holdsUpUpdate(service, node, task) &&
     !isAwaitedJob(view, service);
   const end = graceFrom + (mayStayLong ? graceMsOf(view, service) : shortGraceMsOf(view, service));
@@ -125,7 +126,7 @@ function graceOf(view: View, node: Node, task: Task): Hold {
  * Reports whether a task was running, rather than starting or stopping, which deploys wait for. A job's task counts as soon as its
  * node has accepted it, because it may have begun since.
  */
-const isAtWork = (service: Service, { desired, status: { state } }: Task): boolean =>
+const wasRunning = (service: Service, { desired, status: { state } }: Task): boolean =>
   isWanted(desired) && (isJob(service) ? state !== 'assigned' : state === 'running');
 
 /** Reports whether an update waits for this task. Updates wait for their canaries, and for each node's new task of a global service. */
@@ -177,7 +178,7 @@ function onlyNodeHold(
 ): Hold | undefined {
   const [service, absence] = [view.service(task.serviceId), absenceOf(node)];
   if (service === undefined || isJob(service) || absence === undefined) return undefined;
-  if (!isHere(task) || holdsUpUpdate(service, node, task)) return undefined;
+  if (!isLiveOnNode(task) || holdsUpUpdate(service, node, task)) return undefined;
   const constraints = parseConstraints(service.spec.TaskTemplate.Placement?.Constraints ?? []);
   const matches = (one: Node): boolean =>
     recordErrorOf(one) === undefined && nodeMatches(constraints, one);

@@ -3,7 +3,7 @@ import type { Service } from '../../model/objects.ts';
 import { jobStateOf } from '../scheduler/job-state.ts';
 import { jobBefore } from '../../spec/labels/gate.ts';
 import { scheduleOf } from '../../spec/labels/schedule.ts';
-import { serviceMeant } from '../../store/lookups.ts';
+import { resolveServiceName } from '../../store/lookups.ts';
 import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';
@@ -14,14 +14,14 @@ import { isActive, rolloutOf } from './update-state.ts';
 /** How long an update waits before it runs the job, ms. `docker stack deploy` may change the job a moment after the service. */
 const settleMs = 2_000;
 /** How often a running job is polled, ms. Its changes wake only its own plan, not that of the waiting service. */
-const lookEveryMs = 1_000;
+const pollEveryMs = 1_000;
 
 /** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
 function jobOf({ view, service }: ServicePlanBuilder) {
   const { Labels } = service.spec;
   const name = jobBefore(Labels);
   if (name === undefined || !isGated(service)) return undefined;
-  const found = serviceMeant(view, Labels, name);
+  const found = resolveServiceName(view, Labels, name);
   return { name, job: found !== undefined && isJob(found) ? found : undefined };
 }
 
@@ -29,9 +29,10 @@ function jobOf({ view, service }: ServicePlanBuilder) {
 export function isPrepared(builder: ServicePlanBuilder, count: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress, updateStatus } = service;
-  const before = jobOf(builder);
-  if (before === undefined || progress === undefined || progress.job?.isDone === true) return true;
-  const { name, job } = before;
+  const preUpdate = jobOf(builder);
+  if (preUpdate === undefined || progress === undefined || progress.job?.isDone === true)
+    return true;
+  const { name, job } = preUpdate;
   const beginsAt = (updateStatus?.startedAt ?? 0) + settleMs;
   if (job === undefined) builder.note({ kind: 'update-job-missing', job: name }, count);
   else if (isBegun(builder, job) && jobStateOf(builder.view, job).state === 'complete') {
@@ -42,7 +43,7 @@ export function isPrepared(builder: ServicePlanBuilder, count: number): boolean 
     if (progress.job === undefined && now >= beginsAt) begin(builder, job);
     builder.note({ kind: 'update-job', job: job.spec.Name }, count);
   }
-  builder.wake(now < beginsAt ? beginsAt : now + lookEveryMs);
+  builder.wake(now < beginsAt ? beginsAt : now + pollEveryMs);
   return false;
 }
 
@@ -61,9 +62,9 @@ function begin(builder: ServicePlanBuilder, job: Service): void {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   if (progress === undefined) return;
-  const isAtWork = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
-  const run = isAtWork ? jobRunOf(job) : job.specVersion + 1;
-  if (!isAtWork)
+  const isInProgress = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
+  const run = isInProgress ? jobRunOf(job) : job.specVersion + 1;
+  if (!isInProgress)
     builder.patchOther(job.id, {
       specVersion: run,
       executedAt: now,

@@ -58,7 +58,7 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
       ...(template.missingBuild
         ? [patchOf('service', template.id, { missingBuild: undefined })]
         : []),
-      ...lacking.map((job) => renewed(job, template.spec, now)),
+      ...lacking.map((job) => adoptTemplateImage(job, template.spec, now)),
     ];
   });
 }
@@ -67,7 +67,7 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
  * Returns the change that gives a job its template's image. The job stays in its present run. Its deadline restarts, so that the time
  * spent waiting cannot make it stop halfway.
  */
-const renewed = (job: Service, template: ServiceSpec, now: number): Change =>
+const adoptTemplateImage = (job: Service, template: ServiceSpec, now: number): Change =>
   patchOf('service', job.id, {
     spec: withImageOf(job.spec, template),
     specVersion: job.specVersion + 1,

@@ -4,7 +4,7 @@ import type { JobEnd } from '../../model/job-end.ts';
 import { jobEndOf, jobRunOf } from '../../model/mode.ts';
 import { isDown } from '../../model/node-state.ts';
 import type { Service, Task } from '../../model/objects.ts';
-import { isOnItsWay, isStartFailure } from '../../model/task-phase.ts';
+import { awaitsContainer, isStartFailure } from '../../model/task-phase.ts';
 import { printableLine } from '../../common/printable.ts';
 import { shellWord } from '../../common/shell.ts';
 import { hasOutcome, jobDurationIn, removalObstacle } from '../../spec/labels/job.ts';
@@ -33,8 +33,8 @@ export function concludeJob(builder: ServicePlanBuilder): void {
     if (!hasOutcome(service)) return;
     const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
     if (verdict === undefined) return;
-    recordStart(builder, verdict.outcome, shown(verdict.cause));
-    const cause = shown(causeFor(builder, verdict));
+    recordStart(builder, verdict.outcome, printableCause(verdict.cause));
+    const cause = printableCause(causeFor(builder, verdict));
     builder.patchService({ jobEnd: { ...verdict, cause, run: jobRunOf(service), at: now } });
   }
   for (const slot of builder.slots.values())
@@ -44,7 +44,8 @@ export function concludeJob(builder: ServicePlanBuilder): void {
 }
 
 /** Truncates a cause and makes it printable, because it may quote text from a node. */
-const shown = (cause: string): string => printableLine(cause.slice(0, limits.clientEventTextMax));
+const printableCause = (cause: string): string =>
+  printableLine(cause.slice(0, limits.clientEventTextMax));
 
 /**
  * Returns the cause to record. A dispatched job gets only a summary, because the engine's errors quote images, paths and commands,
@@ -95,7 +96,7 @@ const mayAnyHaveRun = (tasks: readonly Task[]): boolean =>
 /** Reports whether no task of the job has started, as far as their nodes have reported. */
 export function hasNeverStarted(view: View, job: Service): boolean {
   const tasks = tasksOfRun(view, job);
-  return !isPruned(tasks) && tasks.every((task) => isOnItsWay(task) || !mayHaveRun(task));
+  return !isPruned(tasks) && tasks.every((task) => awaitsContainer(task) || !mayHaveRun(task));
 }
 
 function failureOf(view: View, task: Task): Verdict {

@@ -33,7 +33,7 @@ export function reconcileJob(builder: ServicePlanBuilder): void {
     builder.note({ kind: 'earlier-run-stopping' });
   else if (jobEndOf(builder.service) === undefined) advanceRun(builder);
   concludeJob(builder);
-  freePlace(builder);
+  releaseQueuePlace(builder);
 }
 
 /** Starts a dispatched job and its deadline when it is its turn. Returns false while it has to wait. */
@@ -48,7 +48,7 @@ function leaveQueue(builder: ServicePlanBuilder): boolean {
 }
 
 /** Marks a dispatched job as finished, so that the next one may start, once its containers have stopped, are overdue or are unreachable. */
-function freePlace(builder: ServicePlanBuilder): void {
+function releaseQueuePlace(builder: ServicePlanBuilder): void {
   const { dispatch, spec } = builder.service;
   const end = jobEndOf(builder.service);
   if (dispatch === undefined || dispatch.stage === 'finished' || end === undefined) return;
@@ -67,13 +67,13 @@ function advanceRun(builder: ServicePlanBuilder): void {
   for (const slot of builder.slots.values()) changeImage(builder, slot);
   const { ReplicatedJob: replicated } = builder.service.spec.Mode;
   const slots =
-    replicated === undefined ? reconcileGlobal(builder) : slotsAtWork(builder, replicated);
+    replicated === undefined ? reconcileGlobal(builder) : fillActiveSlots(builder, replicated);
   for (const slot of slots)
     if (completionOf(slot) === undefined) {
       replaceUnbegun(builder, slot);
       repairSlot(builder, slot);
     }
-  for (const slot of builder.slots.values()) endRepeated(builder, slot);
+  for (const slot of builder.slots.values()) stopRedundantTasks(builder, slot);
 }
 
 /** Begins a scheduled run that is due. Returns whether it did; the next plan continues with it. */
@@ -86,7 +86,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     builder.wakeByWall(nextRunAt);
     return false;
   }
-  if (schedule.overlap !== 'replace' && isAtWork(builder)) {
+  if (schedule.overlap !== 'replace' && isRunInProgress(builder)) {
     if (schedule.overlap === 'skip') builder.patchService({ nextRunAt: undefined });
     return false;
   }
@@ -108,7 +108,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
 }
 
 /** Reports whether the job's present run still has tasks to start or to finish. */
-function isAtWork({ service, slots }: ServicePlanBuilder): boolean {
+function isRunInProgress({ service, slots }: ServicePlanBuilder): boolean {
   if (jobRunOf(service) === 0 || jobEndOf(service) !== undefined) return false;
   const { TotalCompletions = 0 } = service.spec.Mode.ReplicatedJob ?? {};
   return (
@@ -138,14 +138,14 @@ function stopFormerRuns(builder: ServicePlanBuilder): boolean {
       [...builder.formerRuns.values()].flatMap(({ tasks }) => tasks.map(({ run = 0 }) => run)),
     ),
   ];
-  const kept = new Set(
+  const retainedRuns = new Set(
     runs.toSorted((a, b) => b - a).slice(0, Math.max(0, historyLimit(builder.view) - 1)),
   );
   let waitsUntil = 0;
   for (const slot of builder.formerRuns.values()) {
     const { tasks } = slot;
     for (const task of tasks)
-      if (kept.has(task.run ?? 0) && endOfRun(tasks, task.run) === task)
+      if (retainedRuns.has(task.run ?? 0) && endOfRun(tasks, task.run) === task)
         builder.shutdown(slot, task);
       else builder.remove(slot, task);
     for (const task of slot.tasks)
@@ -167,16 +167,16 @@ const stopMsOf = (spec: Task['spec']): number =>
   (spec.ContainerSpec.StopGracePeriod ?? 0) / 1e6 + limits.taskStopWaitMs;
 
 /** Fills as many slots as may run at the same time, the lowest numbers first. Returns the active ones. */
-function slotsAtWork(
+function fillActiveSlots(
   builder: ServicePlanBuilder,
   { MaxConcurrent, TotalCompletions }: ReplicatedJob,
 ): readonly Slot[] {
   const { slots, now } = builder;
   const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
-  const atWork = open.filter((slot) => !isIdle(slot));
-  if (atWork.length < open.length)
-    builder.note({ kind: 'restart-policy' }, open.length - atWork.length);
-  for (let key = 0; key < TotalCompletions && atWork.length < MaxConcurrent; key++) {
+  const active = open.filter((slot) => !isIdle(slot));
+  if (active.length < open.length)
+    builder.note({ kind: 'restart-policy' }, open.length - active.length);
+  for (let key = 0; key < TotalCompletions && active.length < MaxConcurrent; key++) {
     if (slots.has(key)) continue;
     if (builder.isFull) {
       builder.wake(now);
@@ -184,13 +184,13 @@ function slotsAtWork(
     }
     const slot = builder.slot(key);
     builder.create(slot, { desired: takesTurns(builder) ? 'ready' : 'complete' });
-    atWork.push(slot);
+    active.push(slot);
   }
-  return atWork;
+  return active;
 }
 
 /** Stops replacements of a task that was lost with its node and then reported as complete. */
-function endRepeated(builder: ServicePlanBuilder, slot: Slot): void {
+function stopRedundantTasks(builder: ServicePlanBuilder, slot: Slot): void {
   const done = completionOf(slot);
   if (done === undefined) return;
   for (const task of slot.tasks)

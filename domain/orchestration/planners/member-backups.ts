@@ -16,7 +16,7 @@ import {
   interruptsUsers,
   isUp,
   membersOf,
-  nextLookAt,
+  nextCheckAt,
   type QuorumMember,
   quorumOfTask,
   quorumsUsing,
@@ -66,7 +66,7 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
       return true;
     });
   if (awaited.length === 0) return true;
-  builder.wake(nextLookAt(awaited, now));
+  builder.wake(nextCheckAt(awaited, now));
   builder.note({ kind: 'backup-member', missing: absenceText(awaited) });
   return false;
 }

@@ -1,7 +1,7 @@
 // A member of a replicated database keeps running when its health check fails (`actors/agent/health-grace.ts`). Its node learns that
 // from `memberMonitorMs` in the task's assignment.
 import type { Service, Task } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
 import type { Applied } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
@@ -20,7 +20,7 @@ export function withMemberMonitor(view: View, task: Task): Task {
 export function tasksWithNewMonitor(view: View, applied: readonly Applied[]): readonly Task[] {
   return applied.flatMap(({ kind, id, before, after }) =>
     kind === 'service' && monitorMsOf(before) !== monitorMsOf(after)
-      ? [...view.tasksOfService(id)].filter(isHere)
+      ? [...view.tasksOfService(id)].filter(isLiveOnNode)
       : [],
   );
 }

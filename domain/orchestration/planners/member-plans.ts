@@ -16,7 +16,10 @@ import { claimantsOf, ownClaimsOf } from '../volume-placement/claims.ts';
  * Returns the IDs of the services to plan again because a member of a replicated database has changed. These are the database's own
  * services and their backups, since any of them may be waiting for that member.
  */
-export function plansAroundMembers(view: View, applied: readonly Applied[]): readonly string[] {
+export function servicesAffectedByMembers(
+  view: View,
+  applied: readonly Applied[],
+): readonly string[] {
   const quorums = new Set(applied.flatMap((change) => quorumsAffectedBy(view, change)));
   const members = [...quorums].flatMap((quorum) => servicesOfQuorum(view, quorum));
   // the backup of a service that has just left its cluster waits no longer
@@ -37,14 +40,14 @@ function quorumsAffectedBy(view: View, { kind, id, before, after }: Applied): re
       before?.spec === after?.spec &&
       before?.status.state === after?.status.state &&
       before?.isUnheard === after?.isUnheard;
-    return isSame ? [] : [...view.tasksOfNode(id)].flatMap((task) => quorumsAround(view, task));
+    return isSame ? [] : [...view.tasksOfNode(id)].flatMap((task) => quorumsTouchedBy(view, task));
   }
   const task = kind === 'task' ? (after ?? before) : undefined;
-  return task === undefined ? [] : quorumsAround(view, task);
+  return task === undefined ? [] : quorumsTouchedBy(view, task);
 }
 
 /** Returns the clusters of the members that a task runs or backs up. */
-function quorumsAround(view: View, task: Task): readonly string[] {
+function quorumsTouchedBy(view: View, task: Task): readonly string[] {
   if (interruptsUsers(task)) return [...quorumsUsing(view, volumesSavedBy(task.spec))];
   return [quorumOfTask(view, task) ?? []].flat();
 }

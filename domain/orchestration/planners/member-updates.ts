@@ -4,10 +4,10 @@ import type { Service, Task } from '../../model/objects.ts';
 import { currentIn, exitsIn } from '../replicas/exits.ts';
 import {
   absenceText,
-  doubtText,
+  unreportedText,
   isHeldByBackup,
   isUp,
-  nextLookAt,
+  nextCheckAt,
   type QuorumMember,
 } from '../replicas/quorum.ts';
 import type { Slot } from '../replicas/slot.ts';
@@ -20,7 +20,7 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, rolloutOf } from './update-state.ts';
 
 /** A member that an update waits for. */
-interface Awaited extends QuorumMember {
+interface AwaitedMember extends QuorumMember {
   /** The wait is part of a healthy rollout, and ends by itself. */
   readonly isRoutine: boolean;
 }
@@ -45,17 +45,17 @@ export function membersInTurn(
     (slot) => !running.has(slot) && (!isFailing || needsRepair(builder, slot)),
   );
   if (stopped.length > 0) return stopped;
-  const missing = members.flatMap((member) => awaited(builder, member) ?? []);
+  const missing = members.flatMap((member) => awaitedMember(builder, member) ?? []);
   const areAllUnhealthy = !isFailing && missing.every((member) => isUnhealthy(builder, member));
   const areAllUnhealthyOrDead = missing.every((one) => isUnhealthy(builder, one) || isDead(one));
-  const mayGoFirst = (member: Awaited): boolean =>
+  const mayGoFirst = (member: AwaitedMember): boolean =>
     isUnhealthy(builder, member) &&
     (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
   const next =
     waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
     waiting.find((slot) => missing.some((member) => member.slot === slot && mayGoFirst(member)));
   if (next !== undefined) return [next];
-  builder.wake(nextLookAt(missing, builder.now));
+  builder.wake(nextCheckAt(missing, builder.now));
   for (const { reportDueAt } of missing) if (reportDueAt > builder.now) builder.wake(reportDueAt);
   const isRoutine = missing.every((member) => member.isRoutine);
   builder.note({ kind: 'update-member', missing: absenceText(missing), isRoutine }, waiting.length);
@@ -70,11 +70,14 @@ const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): b
   !isHeldByBackup(view, member);
 
 /** Reports whether the member has failed or is down with its node, so that waiting in a rollout will not bring it back. */
-const isDead = ({ health, isRoutine }: Awaited): boolean =>
+const isDead = ({ health, isRoutine }: AwaitedMember): boolean =>
   !isRoutine && ['down', 'ended', 'restart-loop', 'unknown'].includes(health.state);
 
 /** Returns the member with the reason why an update waits for it, or undefined if the update does not. */
-function awaited(builder: ServicePlanBuilder, member: QuorumMember): Awaited | undefined {
+function awaitedMember(
+  builder: ServicePlanBuilder,
+  member: QuorumMember,
+): AwaitedMember | undefined {
   const { view, service: own } = builder;
   const { slot, nodeId } = member;
   if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
@@ -107,7 +110,7 @@ function probationOf(
 ): string | undefined {
   const { view, service: own, now } = builder;
   const { service, health, reportDueAt } = member;
-  if (now < reportDueAt) return doubtText(view, member);
+  if (now < reportDueAt) return unreportedText(view, member);
   const { monitorMs } = rolloutOf(service);
   if ((byUpdate || restarts > 0) && health.forMs < monitorMs) {
     builder.wake(now + monitorMs - health.forMs);

@@ -83,13 +83,13 @@ export function runFields(spec: ServiceSpec, before: Service | undefined, now: n
   if (!isJob({ spec })) return {};
   if (isJobTemplate(spec)) return { runVersion: 0 };
   if (before !== undefined && keepsRun(before, spec)) return { runVersion: jobRunOf(before) };
-  const isForced = before !== undefined && forcing(spec) > forcing(before.spec);
+  const isForced = before !== undefined && forceUpdateOf(spec) > forceUpdateOf(before.spec);
   if (scheduleOf(spec) === undefined) return { executedAt: now };
   if (isForced) return { executedAt: now, runVersion: before.specVersion + 1 };
   return { runVersion: before === undefined ? 0 : (before.runVersion ?? before.specVersion) };
 }
 
-const forcing = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpdate;
+const forceUpdateOf = ({ TaskTemplate }: ServiceSpec): number => TaskTemplate.ForceUpdate;
 
 type ServicePatch = Extract<Change, { op: 'patch'; kind: 'service' }>;
 

@@ -1,4 +1,4 @@
-import { absentFields, nodeGivenUp, nodeRested } from '../sessions/node-status.ts';
+import { absentFields, nodeGivenUp, endFlapCooldown } from '../sessions/node-status.ts';
 import { refusalEnd } from '../sessions/outdated-node.ts';
 import { limits } from '../../common/limits.ts';
 import { isGlobal } from '../../model/mode.ts';
@@ -35,8 +35,8 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
   if (ctx.now >= refusalEnd(node))
     return { changes: [patchNode(nodeId, { refusedAt: undefined })], wakeAt: ctx.now };
   const until = node.restUntil ?? Number.POSITIVE_INFINITY;
-  if (ctx.now >= until) return { changes: [nodeRested(node)], wakeAt: ctx.now };
-  const plan = planStanding(view, node, ctx);
+  if (ctx.now >= until) return { changes: [endFlapCooldown(node)], wakeAt: ctx.now };
+  const plan = planWithoutGrace(view, node, ctx);
   const wakeAt = Math.min(until, refusalEnd(node), plan.wakeAt ?? until);
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
 }
@@ -62,18 +62,19 @@ function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Pla
 }
 
 /** Plans for a node without a running grace period: orphans the tasks of one that is down for long, and checks those of an active one. */
-function planStanding(view: View, node: Node, ctx: Context): Plan {
+function planWithoutGrace(view: View, node: Node, ctx: Context): Plan {
   const nodeId = node.id;
   if (node.status.state === 'down') {
     // A change of the node's spec restarts the day, which does no harm.
     const wakeAt = node.meta.updatedAt + limits.orphanedAfterMs;
-    if (ctx.now < wakeAt) return hasLive(view, nodeId) ? { changes: [], wakeAt } : { changes: [] };
+    if (ctx.now < wakeAt)
+      return hasLiveTasks(view, nodeId) ? { changes: [], wakeAt } : { changes: [] };
     return orphan(view, nodeId, ctx, 'Node was down for too long');
   }
   return node.spec.Availability === 'active' ? enforce(view, node, ctx) : { changes: [] };
 }
 
-const hasLive = (view: View, nodeId: string): boolean =>
+const hasLiveTasks = (view: View, nodeId: string): boolean =>
   [...view.tasksOfNode(nodeId)].some(holdsPlace);
 
 function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan {

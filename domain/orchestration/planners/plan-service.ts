@@ -16,7 +16,7 @@ import type { Plan } from './plan.ts';
 import { reconcileReplicas } from './replicated.ts';
 import { isSteady, promote, repairSlot } from './restart.ts';
 import { isOver, ServicePlanBuilder } from './service-plan-builder.ts';
-import { advanceUpdate, begin } from './update.ts';
+import { advanceUpdate, beginUpdate } from './update.ts';
 import { countUpdateFailures } from './update-failure.ts';
 
 /**
@@ -52,9 +52,9 @@ function reconcileAndUpdate(builder: ServicePlanBuilder): void {
   const slots = isGlobal(builder.service) ? reconcileGlobal(builder) : reconcileReplicas(builder);
   const open = slots.filter((slot) => !isSteady(builder, slot));
   // An update for a new spec begins first, because the tasks that it replaces need not move. The second call begins the move.
-  begin(builder, open);
+  beginUpdate(builder, open);
   moveFromDrained(builder, open);
-  begin(builder, open);
+  beginUpdate(builder, open);
   for (const slot of open) repairSlot(builder, slot);
   advanceUpdate(builder, slots, open);
 }
@@ -64,10 +64,10 @@ function planRemoved(view: View, serviceId: string, ctx: Context): Plan {
   const changes: Change[] = [];
   for (const task of view.tasksOfService(serviceId)) {
     if (changes.length >= limits.planChangesMax) return { changes, wakeAt: ctx.now };
-    const isOwn = isAttachment(task);
-    if (isOwn ? isTerminal(task.status.state) : isOver(view, task))
+    const isAttached = isAttachment(task);
+    if (isAttached ? isTerminal(task.status.state) : isOver(view, task))
       changes.push({ op: 'delete', kind: 'task', id: task.id });
-    else if (task.desired !== 'remove' && !isOwn)
+    else if (task.desired !== 'remove' && !isAttached)
       changes.push({ op: 'patch', kind: 'task', id: task.id, fields: { desired: 'remove' } });
   }
   return { changes };

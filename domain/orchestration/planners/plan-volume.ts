@@ -15,7 +15,7 @@ export function planVolume(view: View, id: string, now: number): readonly Change
   const volume = view.get('volume', id);
   if (volume === undefined) return [];
   const users = [...view.where('task', 'volume', id)];
-  const rejected = volume.spec.Availability === 'drain' ? users.filter(isRunning) : [];
+  const rejected = volume.spec.Availability === 'drain' ? users.filter(isWantedTask) : [];
   const staying = users.filter((task) => !rejected.includes(task)).map(({ nodeId }) => nodeId);
   const publications = publicationsFor(volume, new Set(staying), view);
   const isSame =
@@ -29,7 +29,7 @@ export function planVolume(view: View, id: string, now: number): readonly Change
   ];
 }
 
-const isRunning = (task: Task): boolean => isWanted(task.desired);
+const isWantedTask = (task: Task): boolean => isWanted(task.desired);
 
 function publicationsFor(
   { spec, publications }: ClusterVolume,
@@ -39,7 +39,11 @@ function publicationsFor(
   const pluginNodeOf = (nodeId: string): string | undefined =>
     csiPluginOf(view.node(nodeId)?.description?.csi, spec.Driver.Name)?.NodeID;
   const present = publications.map((one) =>
-    next(one, { isUsed: used.has(one.nodeId), pluginNode: pluginNodeOf(one.nodeId), view }),
+    nextPublication(one, {
+      isUsed: used.has(one.nodeId),
+      pluginNode: pluginNodeOf(one.nodeId),
+      view,
+    }),
   );
   const missing = [...used].filter((nodeId) => !present.some((one) => one.nodeId === nodeId));
   const places = spec.AccessMode.Scope === 'multi' ? missing.length : 1 - present.length;
@@ -50,7 +54,7 @@ function publicationsFor(
   return [...present, ...added];
 }
 
-interface Place {
+interface PublicationContext {
   readonly isUsed: boolean;
   readonly pluginNode: string | undefined;
   readonly view: View;
@@ -60,23 +64,32 @@ interface Place {
  * Returns the next state of a volume's publication on one node. Once unpublishing has begun, it runs to the end: tasks that come back
  * wait until the volume is published again.
  */
-function next(known: VolumePublication, { isUsed, pluginNode, view }: Place): VolumePublication {
+function nextPublication(
+  known: VolumePublication,
+  { isUsed, pluginNode, view }: PublicationContext,
+): VolumePublication {
   const { nodeId, state } = known;
   // The node's plugin may not have been running when the publication was created, so its node ID is recorded later.
   const isLearnt = known.pluginNode === undefined && pluginNode !== undefined;
   const publication = isLearnt ? { ...known, pluginNode } : known;
   if (state === 'pending-controller-unpublish') return publication;
-  if (view.node(nodeId) === undefined) return moved(publication, 'pending-controller-unpublish');
+  if (view.node(nodeId) === undefined)
+    return withPublishState(publication, 'pending-controller-unpublish');
   if (state === 'pending-node-unpublish') return publication;
   if (state === 'published')
-    return isUsed ? publication : moved(publication, 'pending-node-unpublish');
+    return isUsed ? publication : withPublishState(publication, 'pending-node-unpublish');
   // the controller may have begun to attach it, to the node that the plugin knew by that ID
   const isOther = pluginNode !== undefined && pluginNode !== publication.pluginNode;
-  return !isUsed || isOther ? moved(publication, 'pending-controller-unpublish') : publication;
+  return !isUsed || isOther
+    ? withPublishState(publication, 'pending-controller-unpublish')
+    : publication;
 }
 
 /** Returns the publication in a new state, without the error of the previous step. */
-export function moved(publication: VolumePublication, state: PublishState): VolumePublication {
+export function withPublishState(
+  publication: VolumePublication,
+  state: PublishState,
+): VolumePublication {
   const { error: _, ...rest } = publication;
   return { ...rest, state };
 }

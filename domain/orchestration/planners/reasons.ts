@@ -10,7 +10,7 @@ import { planService } from './plan-service.ts';
 import { asleepSince } from './sleep.ts';
 
 /** What tasks wait for before they are assigned. */
-const awaited: Partial<Record<TaskState, 'no-address' | 'no-suitable-node'>> = {
+const waitKindByState: Partial<Record<TaskState, 'no-address' | 'no-suitable-node'>> = {
   new: 'no-address',
   pending: 'no-suitable-node',
 };
@@ -27,7 +27,7 @@ export function serviceReasons(view: View, serviceId: string, now: number): read
   // only its tasks show how many a global service should have
   const isNew = tasks.length === 0 && changes.length > 0;
   for (const { status } of tasks) {
-    const kind = awaited[status.state];
+    const kind = waitKindByState[status.state];
     if (kind !== undefined && status.err !== undefined) waiting.add({ kind, error: status.err });
   }
   return [

@@ -15,7 +15,7 @@ import { standInsFor } from './stand-ins.ts';
 export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] {
   const replicas = builder.service.spec.Mode.Replicated?.Replicas ?? 1;
   const slots = [...builder.slots.values()].filter((slot) => newestOf(slot) !== undefined);
-  if (slots.length <= replicas) return [...slots, ...added(builder, replicas - slots.length)];
+  if (slots.length <= replicas) return [...slots, ...addSlots(builder, replicas - slots.length)];
   // slots with their own data or sidecars keep their numbers, so that scaling up finds them again
   const isOrdered = slots.some(
     ({ tasks: [task] }) =>
@@ -23,15 +23,15 @@ export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] 
       (hasAffinity(builder.view, task) || sidecarsOf(builder.view, task.serviceName).length > 0),
   );
   const leaving = isOrdered
-    ? highest(builder, slots, replicas)
-    : surplus(builder.view, slots, replicas);
+    ? highestSlots(builder, slots, replicas)
+    : surplusSlots(builder.view, slots, replicas);
   for (const slot of leaving) for (const task of slot.tasks) builder.remove(slot, task);
   const gone = new Set(leaving);
   return slots.filter((slot) => !gone.has(slot));
 }
 
 /** Chooses the slots above the lowest `count` for removal, except those that stand in for an unhealthy lower slot (`stand-ins.ts`). */
-function highest(
+function highestSlots(
   builder: ServicePlanBuilder,
   slots: readonly Slot[],
   count: number,
@@ -43,7 +43,7 @@ function highest(
 }
 
 /** Creates slots with the lowest free numbers. */
-function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
+function addSlots(builder: ServicePlanBuilder, count: number): readonly Slot[] {
   const made: Slot[] = [];
   for (let key = 1; made.length < count; key++) {
     const known = builder.slots.get(key);
@@ -65,7 +65,7 @@ function added(builder: ServicePlanBuilder, count: number): readonly Slot[] {
  * nodes with the most tasks of the service, so that the rest stays spread. A sole writer of shared storage on a silent node
  * (`sole-writer.ts`) goes last, because nothing can stop it.
  */
-function surplus(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
+function surplusSlots(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
   const perNode = new Map<string, number>();
   const ranked = slots.toSorted(runningThenLower(view)).map((slot) => {
     const wanted = wantedOf(slot);

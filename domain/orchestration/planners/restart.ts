@@ -14,7 +14,7 @@ import { drainLimitOf } from '../../spec/labels/drain.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
 import { localClaimsOf } from '../volume-placement/claims.ts';
 import { heldTemplate } from './canaries.ts';
-import { staysForNow } from './drain.ts';
+import { staysUntilReplaced } from './drain.ts';
 import { holdOf, strands } from './hold.ts';
 import { hasBackupTurn } from './member-backups.ts';
 import { restartsUnchanged } from './member-versions.ts';
@@ -26,14 +26,14 @@ import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 const nsPerMs = 1e6;
 
 /** Why a wanted task needs a replacement: it ended, or it lost its node or its place there. */
-type Break = 'dead' | 'lost';
+type ReplacementCause = 'dead' | 'lost';
 
-function breakOf(builder: ServicePlanBuilder, task: Task): Break | undefined {
+function replacementCauseOf(builder: ServicePlanBuilder, task: Task): ReplacementCause | undefined {
   if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
   if (isEvicted(builder, task)) return 'lost';
   if (!losesNode(builder, task) || strands(holdOf(builder.view, task, builder.now, builder.places)))
     return undefined;
-  return task.owner !== undefined || staysForNow(builder, task) ? undefined : 'lost';
+  return task.owner !== undefined || staysUntilReplaced(builder, task) ? undefined : 'lost';
 }
 
 /** Reports whether the task was displaced, for example by a preemption, or is a sidecar whose owner stops. */
@@ -86,7 +86,7 @@ export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
     slot,
     wanted.filter((t) => builder.isDirty(t)),
   );
-  const oldWorks = old !== undefined && breakOf(builder, old) === undefined;
+  const oldWorks = old !== undefined && replacementCauseOf(builder, old) === undefined;
   if (current === undefined) {
     if (old === undefined) revive(builder, slot);
     else if (oldWorks) retry(builder, slot, old);
@@ -94,7 +94,7 @@ export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
     return;
   }
   if (old !== undefined && !oldWorks) builder.shutdown(slot, old);
-  if (breakOf(builder, current) === undefined) return;
+  if (replacementCauseOf(builder, current) === undefined) return;
   if (oldWorks && isPaused(builder.service)) builder.shutdown(slot, current);
   else replace(builder, slot, current);
 }
@@ -105,10 +105,10 @@ function retainBest(
   slot: Slot,
   tasks: readonly Task[],
 ): Task | undefined {
-  const worth = (t: Task): number =>
-    (breakOf(builder, t) === undefined ? 2 : 0) + (t.status.state === 'running' ? 1 : 0);
+  const score = (t: Task): number =>
+    (replacementCauseOf(builder, t) === undefined ? 2 : 0) + (t.status.state === 'running' ? 1 : 0);
   let best: Task | undefined;
-  for (const task of tasks) if (best === undefined || worth(task) >= worth(best)) best = task;
+  for (const task of tasks) if (best === undefined || score(task) >= score(best)) best = task;
   for (const task of tasks) if (task !== best) builder.shutdown(slot, task);
   return best;
 }
@@ -233,10 +233,10 @@ const startAfterEnd = (last: Task, now: number): number =>
 export function promote(builder: ServicePlanBuilder, slot: Slot): void {
   for (const task of slot.tasks.filter(isStopping)) markOldWriter(builder, slot, task);
   // During a start-first update, a waiting task starts only if the newer one, which already runs, fails.
-  const told = slot.tasks.findLastIndex(
+  const lastStartedIndex = slot.tasks.findLastIndex(
     (t) => isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state),
   );
-  for (const task of slot.tasks.slice(told + 1)) {
+  for (const task of slot.tasks.slice(lastStartedIndex + 1)) {
     if (task.desired !== 'ready' || isTerminal(task.status.state)) continue;
     const writerWait = writerWaitIn(builder.view, slot);
     if ((task.startAfter ?? 0) > builder.now) {

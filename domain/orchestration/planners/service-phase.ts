@@ -12,11 +12,11 @@ export type ServicePhase = Convergence | 'removing';
 export function servicePhase(view: View, id: string, isSettled: boolean): ServicePhase {
   const service = view.service(id);
   if (service === undefined) return 'removing';
-  return convergenceOf(service.updateStatus?.state, isSettled && areAllThere(view, id));
+  return convergenceOf(service.updateStatus?.state, isSettled && areTasksConverged(view, id));
 }
 
 /** Reports whether every wanted task runs, and every other one has ended. */
-function areAllThere(view: View, id: string): boolean {
+function areTasksConverged(view: View, id: string): boolean {
   for (const { desired, status } of view.tasksOfService(id))
     if (!isTerminal(status.state) && (desired !== 'running' || status.state !== 'running'))
       return false;

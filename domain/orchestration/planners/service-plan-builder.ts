@@ -215,10 +215,10 @@ export class ServicePlanBuilder {
     const fields = this.#serviceFields;
     const changes: Change[] = [...this.#others];
     if (fields !== undefined) changes.push({ op: 'patch', kind: 'service', id, fields });
-    const room = limits.planChangesMax - changes.length;
+    const remainingChanges = limits.planChangesMax - changes.length;
     for (const change of this.#taskChanges.values())
-      if (changes.length < limits.planChangesMax) changes.push(this.#bare(change));
-    if (this.#taskChanges.size > room) this.wake(this.now);
+      if (changes.length < limits.planChangesMax) changes.push(this.#withoutTemplate(change));
+    if (this.#taskChanges.size > remainingChanges) this.wake(this.now);
     return {
       changes,
       ...(Number.isFinite(this.#wakeAt) && { wakeAt: this.#wakeAt }),
@@ -227,7 +227,7 @@ export class ServicePlanBuilder {
   }
 
   /** Omits the spec of a new task that has the present spec of its service. */
-  #bare(change: TaskChange): Change {
+  #withoutTemplate(change: TaskChange): Change {
     return change.op === 'put' && change.object.specVersion === this.#service.specVersion
       ? { op: 'create', kind: 'task', object: ownPartOf(change.object) }
       : change;

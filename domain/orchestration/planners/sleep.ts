@@ -1,6 +1,6 @@
 import { peakFields } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
-import { entrancesOf } from '../network/entrances.ts';
+import { clientNetworksOf } from '../network/entrances.ts';
 import { idleMsOf, isAsleep } from '../../spec/labels/scale.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
@@ -37,7 +37,7 @@ export function planSleep(view: View, id: string, usedAt: number, now: number): 
   const idleMs = service && idleMsOf(service.spec);
   if (service === undefined || idleMs === undefined || now - usedAt < idleMs) return [];
   if (replicasOf(service) === 0 || isActive(service) || isPaused(service)) return [];
-  return entrancesOf(view, service).length === 0 ? [] : [scaledTo(service, 0, now)];
+  return clientNetworksOf(view, service).length === 0 ? [] : [scaledTo(service, 0, now)];
 }
 
 /** Scales a sleeping service to one replica. It is called when a client waits for the service. */

@@ -13,11 +13,11 @@
 import type { Task } from '../../model/objects.ts';
 import { isWaiting } from '../../model/task-phase.ts';
 import { healthIn } from '../replicas/exits.ts';
-import { isWell } from '../replicas/health.ts';
+import { isHealthyReplica } from '../replicas/health.ts';
 import { isIdle, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { filtersOf } from '../scheduler/filter.ts';
 import { loadedNodes } from '../scheduler/load.ts';
-import { isPinned, keptAgainst } from '../scheduler/reservation.ts';
+import { isPinned, highestBlockedPriority } from '../scheduler/reservation.ts';
 import type { View } from '../../store/view.ts';
 import { hasInterchangeableReplicas } from '../volume-placement/interchangeable.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -41,11 +41,11 @@ export function standInsFor(
   );
   if (lacking.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
   const waiting = lacking.flatMap(wantedOf).filter(isWaiting);
-  const worth = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
+  const score = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
   const standIns = higher
     .filter((slot) => !isIdle(slot) && hasRun(slot))
     .filter((slot) => !blocksUpdate(builder, slot, waiting, higher))
-    .sort((a, b) => worth(b) - worth(a))
+    .sort((a, b) => score(b) - score(a))
     .slice(0, lacking.length);
   if (standIns.length === 0) return [];
   builder.note({ kind: 'stand-in' }, standIns.length);
@@ -56,7 +56,7 @@ export function standInsFor(
 function isHealthy(builder: ServicePlanBuilder, slot: Slot): boolean {
   const health = healthIn(builder.view, slot, builder.now);
   return (
-    isWell(health) &&
+    isHealthyReplica(health) &&
     health.forMs >= settleMs &&
     wantedOf(slot).every((task) => isReliable(builder, task))
   );
@@ -94,7 +94,9 @@ function blocksUpdate(
     ({ id }) => !higher.some(({ tasks }) => tasks.some((t) => t.id === id)),
   );
   return waiting
-    .filter((task) => !isPinned(view, task) || keptAgainst(view, task, nodeId) !== undefined)
+    .filter(
+      (task) => !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined,
+    )
     .some((task) => !fitsBeside(view, task, nodeId, all) && fitsBeside(view, task, nodeId, others));
 }
 

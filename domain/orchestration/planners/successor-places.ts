@@ -29,7 +29,7 @@ export class SuccessorPlaces {
   /** The searches, by the service and version of the successor. */
   readonly #searches = new Map<string, Search>();
   /** The results of `claim`, by the ID of the lost task. */
-  readonly #answers = new Map<string, boolean>();
+  readonly #results = new Map<string, boolean>();
 
   constructor(view: View, now: number) {
     [this.#view, this.#now] = [view, now];
@@ -37,7 +37,7 @@ export class SuccessorPlaces {
 
   /** Reports whether the task's successor fits on one of the candidates, if need be after a preemption, and claims that capacity. */
   claim(service: Service, task: Task, isCandidate: (node: Node) => boolean): boolean {
-    return entryIn(this.#answers, task.id, () => {
+    return entryIn(this.#results, task.id, () => {
       const keepsVersion = isGated(service) || keepsOldVersions(service);
       const successor = {
         ...placeholderTask(service, 0, this.#now),

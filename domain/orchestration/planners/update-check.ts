@@ -7,7 +7,7 @@ import { awaitsCheck } from './canaries.ts';
 import { isActive, updateVersionOf } from './update-state.ts';
 
 /** The most new tasks that are checked when the check goes to each task's own port. */
-const askedMax = 16;
+const checkedTasksMax = 16;
 
 /** A check that an update waits for. */
 export interface DueCheck {
@@ -34,7 +34,7 @@ export function dueCheckOf(view: View, serviceId: string): DueCheck | undefined 
     serviceId,
     specVersion,
     check,
-    tasks: tasks.slice(0, check.ownPort === undefined ? 1 : askedMax),
+    tasks: tasks.slice(0, check.ownPort === undefined ? 1 : checkedTasksMax),
   };
 }
 
@@ -42,7 +42,7 @@ export function dueCheckOf(view: View, serviceId: string): DueCheck | undefined 
  * Returns the change that records the result of a check.
  * @param error why the check failed; undefined if all requests succeeded
  */
-export function checked(
+export function recordCheckResult(
   view: View,
   serviceId: string,
   specVersion: number,

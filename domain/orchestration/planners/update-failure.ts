@@ -54,9 +54,9 @@ export function stopUpdate(builder: ServicePlanBuilder, { action }: Rollout, cau
   const { service, now } = builder;
   for (const peer of outdatedPeers(builder)) {
     const ofPeer = `failure of the update of ${service.spec.Name}, a member of the same cluster`;
-    builder.patchOther(peer.id, stopped(peer, rolloutOf(peer).action, ofPeer, now));
+    builder.patchOther(peer.id, failedUpdateFields(peer, rolloutOf(peer).action, ofPeer, now));
   }
-  builder.patchService(stopped(service, action, cause, now));
+  builder.patchService(failedUpdateFields(service, action, cause, now));
 }
 
 const isUpdating = ({ updateStatus, moving }: Service): boolean =>
@@ -70,7 +70,7 @@ function outdatedPeers({ view, service }: ServicePlanBuilder): readonly Service[
 }
 
 /** Returns the fields of a service whose update has failed. A rollback is never rolled back. */
-function stopped(
+function failedUpdateFields(
   service: Service,
   action: Rollout['action'],
   cause: string,

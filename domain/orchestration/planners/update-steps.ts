@@ -1,7 +1,7 @@
 import { isOutdated } from '../../model/node-state.ts';
 import type { Task } from '../../model/objects.ts';
 import type { Reason } from '../../model/reason.ts';
-import { endedItself, isHere } from '../../model/task-phase.ts';
+import { endedItself, isLiveOnNode } from '../../model/task-phase.ts';
 import { newestOf, type Slot } from '../replicas/slot.ts';
 import { hostOfNode } from '../../store/lookups.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
@@ -15,7 +15,7 @@ export const stepOf = (builder: ServicePlanBuilder, slot: Slot): Task | undefine
 export const ranAt = (task: Task): number | undefined =>
   task.runningAt ?? (task.status.state === 'running' ? task.status.at : undefined);
 
-export const isOnItsWay = (task: Task): boolean =>
+export const isStepPending = (task: Task): boolean =>
   ranAt(task) === undefined && isWanted(task.desired) && !isTerminal(task.status.state);
 
 /** Reports whether the slot's task with the present spec has ended and was not restarted. */
@@ -30,7 +30,7 @@ export function hasFailedForGood(builder: ServicePlanBuilder, slot: Slot): boole
  * run beside it, or wait for its data while it gets no clients.
  */
 export function nodeWaitOf({ view }: ServicePlanBuilder, task: Task): Reason | undefined {
-  if (isOutdated(view.node(task.nodeId)) && isHere(task))
+  if (isOutdated(view.node(task.nodeId)) && isLiveOnNode(task))
     return { kind: 'update-node', node: hostOfNode(view, task.nodeId) };
   return writerWaitOf(view, task);
 }

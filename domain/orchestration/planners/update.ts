@@ -19,7 +19,7 @@ import {
   startsFirst,
   updateVersionOf,
 } from './update-state.ts';
-import { hasFailedForGood, isOnItsWay, nodeWaitOf, ranAt, stepOf } from './update-steps.ts';
+import { hasFailedForGood, isStepPending, nodeWaitOf, ranAt, stepOf } from './update-steps.ts';
 
 /**
  * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
@@ -27,7 +27,7 @@ import { hasFailedForGood, isOnItsWay, nodeWaitOf, ranAt, stepOf } from './updat
  */
 
 /** Starts the update that a new spec requires. The command that set the spec has cleared the status. */
-export function begin(builder: ServicePlanBuilder, slots: readonly Slot[]): void {
+export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[]): void {
   const { service } = builder;
   const { updateProgress: progress, updateStatus } = service;
   if (updateStatus !== undefined && (!isActive(service) || (progress?.total ?? 0) > 0)) return;
@@ -58,7 +58,7 @@ export function advanceUpdate(
   monitorCanaries(builder);
   for (const slot of open) {
     if (isActive(builder.service)) takeOver(builder, slot);
-    finish(builder, slot, startFirst);
+    finishStep(builder, slot, startFirst);
   }
   if (isPaused(builder.service)) return builder.note({ kind: 'update-paused' });
   const begun: Slot[] = [];
@@ -82,7 +82,7 @@ export function advanceUpdate(
     : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busy));
   for (const slot of inTurn) {
     if (builder.isFull) return builder.wake(builder.now);
-    take(builder, slot, startFirst);
+    updateSlot(builder, slot, startFirst);
   }
   if (waiting.length > 0) builder.note({ kind: 'update-queued' }, waiting.length);
   else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
@@ -153,14 +153,14 @@ function leftHalfway(builder: ServicePlanBuilder, slot: Slot): Task | undefined 
 function takeOver(builder: ServicePlanBuilder, slot: Slot): void {
   const left = leftHalfway(builder, slot);
   const { specVersion } = builder.service;
-  if (left !== undefined && isOnItsWay(left) && updateVersionOf(left) !== specVersion)
+  if (left !== undefined && isStepPending(left) && updateVersionOf(left) !== specVersion)
     builder.patch(slot, left, { byUpdate: true, takenOverBy: specVersion });
 }
 
 /** Reports whether an earlier update has begun this slot's step. Such steps run in any case, so they count towards parallelism first. */
 function isBegun(builder: ServicePlanBuilder, slot: Slot): boolean {
   const left = leftHalfway(builder, slot);
-  return left !== undefined && isOnItsWay(left);
+  return left !== undefined && isStepPending(left);
 }
 
 /** Returns a comparator that sorts slots without a running task first. */
@@ -171,9 +171,9 @@ const downFirst =
 const byKey = ({ key: a }: Slot, { key: b }: Slot): number => (a < b ? -1 : a > b ? 1 : 0);
 
 /** Updates one slot. Stop-first prepares the new task while the old one stops; start-first stops the old one when the new one runs. */
-function take(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
+function updateSlot(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
   const left = leftHalfway(builder, slot);
-  if (left !== undefined) return end(builder, slot, left);
+  if (left !== undefined) return stopOldTask(builder, slot, left);
   const old = wantedOf(slot);
   const last = old.at(-1) ?? newestOf(slot);
   const waits = !startFirst || old.length === 0;
@@ -185,15 +185,15 @@ function take(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): voi
 }
 
 /** Stops the old task of a slot if the new one runs or need not run first, even while the update is paused. */
-function finish(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
+function finishStep(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
   const current = currentOf(builder, slot);
   if (current === undefined) return;
   const mayWait = startFirst || current === leftHalfway(builder, slot);
-  if (current.status.state === 'running' || !mayWait) end(builder, slot, current);
+  if (current.status.state === 'running' || !mayWait) stopOldTask(builder, slot, current);
 }
 
 /** Stops the old task in favour of `current`. */
-function end(builder: ServicePlanBuilder, slot: Slot, current: Task): void {
+function stopOldTask(builder: ServicePlanBuilder, slot: Slot, current: Task): void {
   const old = oldOf(builder, slot);
   if (old === undefined) return;
   if (current.desired === 'ready' && current.replaces === undefined)
@@ -208,7 +208,7 @@ const doneAt = (task: Task): number => ranAt(task) ?? task.meta.updatedAt;
 function isBusy(builder: ServicePlanBuilder, slot: Slot, { delayMs }: Rollout): boolean {
   const step = stepOf(builder, slot);
   if (step === undefined) return false;
-  if (isOnItsWay(step)) return true;
+  if (isStepPending(step)) return true;
   const freeAt = doneAt(step) + delayMs;
   if (freeAt <= builder.now) return false;
   builder.wake(freeAt);
@@ -228,15 +228,15 @@ function completeInTime(
   const hasSteps = builder.service.updateProgress !== undefined;
   const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
   const isOpen = (task: Task): boolean =>
-    builder.isDirty(task) || (hasSteps && isOnItsWay(task) && task.restarts === undefined);
-  if (steps.some(isOnItsWay)) return builder.note({ kind: 'update-starting' });
+    builder.isDirty(task) || (hasSteps && isStepPending(task) && task.restarts === undefined);
+  if (steps.some(isStepPending)) return builder.note({ kind: 'update-starting' });
   const awaited = awaitedTasks(builder).find(isOpen);
   if (awaited) return builder.note(nodeWaitOf(builder, awaited) ?? { kind: 'update-starting' });
-  if (!hasSteps) return complete(builder);
+  if (!hasSteps) return completeUpdate(builder);
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;
   for (const step of steps) lastDoneAt = Math.max(lastDoneAt, doneAt(step));
   const completeAt = lastDoneAt + monitorMs;
-  if (completeAt <= builder.now) return complete(builder);
+  if (completeAt <= builder.now) return completeUpdate(builder);
   builder.wake(completeAt);
   builder.note({ kind: 'update-monitored' });
 }
@@ -245,11 +245,11 @@ function completeInTime(
 const awaitedTasks = ({ view, slots }: ServicePlanBuilder): readonly Task[] =>
   [...slots.values()].flatMap((slot) => {
     const node = view.node(String(slot.key));
-    const isKept = node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded);
-    return isKept ? [] : wantedOf(slot);
+    const isExempt = node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded);
+    return isExempt ? [] : wantedOf(slot);
   });
 
-function complete(builder: ServicePlanBuilder): void {
+function completeUpdate(builder: ServicePlanBuilder): void {
   const { service, now } = builder;
   builder.patchService({
     updateStatus: {

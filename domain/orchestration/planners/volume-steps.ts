@@ -3,7 +3,7 @@ import type { ClusterVolume, VolumeInfo, VolumePublication } from '../../model/v
 import type { Labels } from '../../model/spec.ts';
 import type { Change } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
-import { moved } from './plan-volume.ts';
+import { withPublishState } from './plan-volume.ts';
 
 /** A call to a volume's CSI plugin. It runs on the leader's node, except for `leave`, which unmounts on the volume's node. */
 export type VolumeStep =
@@ -80,8 +80,9 @@ export function stepDone(
       : [{ op: 'patch', kind: 'volume', id, fields: { info, error: undefined } }];
   const publications = volume.publications.flatMap((one): readonly VolumePublication[] => {
     if (one.nodeId !== step.nodeId) return [one];
-    if (step.do === 'publish') return [{ ...moved(one, 'published'), ...(context && { context }) }];
-    return step.do === 'leave' ? [moved(one, 'pending-controller-unpublish')] : [];
+    if (step.do === 'publish')
+      return [{ ...withPublishState(one, 'published'), ...(context && { context }) }];
+    return step.do === 'leave' ? [withPublishState(one, 'pending-controller-unpublish')] : [];
   });
   return [{ op: 'patch', kind: 'volume', id, fields: { publications } }];
 }

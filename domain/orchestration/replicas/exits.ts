@@ -52,7 +52,7 @@ export function exitsIn(slot: Slot): readonly TaskExit[] {
 }
 
 /** Returns when the slot's last task stopped running or, if none ever ran, when its first task was created. */
-export function lackingSince({ tasks }: Slot): number {
+export function notRunningSince({ tasks }: Slot): number {
   const ends = tasks.flatMap(({ runningAt, meta }) =>
     runningAt === undefined ? [] : meta.updatedAt,
   );
@@ -78,14 +78,14 @@ export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Hea
   const node = view.node(nodeId);
   const exits = exitsIn(slot);
   const isRunning = status?.state === 'running';
-  const since = isRunning ? runningAt : lackingSince(slot);
+  const since = isRunning ? runningAt : notRunningSince(slot);
   const policy = { delayMs: restartDelayMs(spec), hasAttempts: hasAttempts(slot) };
   const health = healthOf(
     { isWanted: !isIdle(slot), isRunning, since, exits, downSince: downSince(node), ...policy },
     now,
   );
   if (status && isUnhealthy({ status }) && ['up', 'recovering'].includes(health.state))
-    return { ...health, state: 'unhealthy', forMs: now - lackingSince(slot) };
+    return { ...health, state: 'unhealthy', forMs: now - notRunningSince(slot) };
   if (health.state !== 'up') return health;
   // A node is ready again before it reports what has exited meanwhile, so its outage is no uptime for a replica that has crashed before.
   const backAt = exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;

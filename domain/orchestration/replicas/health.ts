@@ -71,12 +71,13 @@ export function withExit(
   exit: TaskExit,
   { delayMs, isJob }: { readonly delayMs: number; readonly isJob: boolean },
 ): readonly TaskExit[] {
-  const kept = before.slice(1 - failuresMin);
-  const faults = [...kept, exit].filter(
+  const recentExits = before.slice(1 - failuresMin);
+  const faults = [...recentExits, exit].filter(
     (one) => isFaultWith(delayMs, one) && exit.at - one.at < failureWindowMs,
   );
-  const seriesSince = isJob || faults.length === failuresMin ? seriesStartOf(kept) : undefined;
-  return [...kept, seriesSince === undefined ? exit : { ...exit, seriesSince }];
+  const seriesSince =
+    isJob || faults.length === failuresMin ? seriesStartOf(recentExits) : undefined;
+  return [...recentExits, seriesSince === undefined ? exit : { ...exit, seriesSince }];
 }
 
 /** Returns when the series began that ends with these exits, ms; undefined without any. */
@@ -100,8 +101,8 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   const faults = exits.filter(isRecent).filter(isFault);
   const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
   const forMs = Math.max(0, now - since);
-  const isMended = isRunning && outlives(forMs, exits);
-  const loop = faults.length < failuresMin || isMended || hasAttempts ? [] : faults;
+  const hasRecovered = isRunning && outlives(forMs, exits);
+  const loop = faults.length < failuresMin || hasRecovered || hasAttempts ? [] : faults;
   if (!isWanted) return { state: 'ended', forMs, loop };
   if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
   const runs = exits.slice(exits.findLastIndex(isFault) + 1);
@@ -115,7 +116,8 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
 }
 
-export const isWell = ({ state }: Health): boolean => state === 'up' || state === 'resting';
+export const isHealthyReplica = ({ state }: Health): boolean =>
+  state === 'up' || state === 'resting';
 export const isUnknown = ({ state }: Health): boolean => state === 'unknown';
 export const isCrashing = ({ state }: Health): boolean =>
   state === 'recovering' || state === 'restart-loop';
@@ -125,7 +127,9 @@ export const areAllUnknown = (replicas: readonly Health[]): boolean =>
   replicas.some(isUnknown) && replicas.every((one) => isUnknown(one) || one.state === 'ended');
 
 /** Returns how long all running replicas have been healthy, ms. It is 0 if any replica is crashing, or if all are unknown. */
-export const wellForMs = (replicas: readonly Health[]): number =>
+export const healthyForMs = (replicas: readonly Health[]): number =>
   replicas.some(isCrashing) || areAllUnknown(replicas)
     ? 0
-    : replicas.filter(isWell).reduce((least, { forMs }) => Math.min(least, forMs), Infinity);
+    : replicas
+        .filter(isHealthyReplica)
+        .reduce((least, { forMs }) => Math.min(least, forMs), Infinity);

@@ -132,7 +132,7 @@ function reportDueAtOf(node: Node | undefined, task: Task | undefined): number {
 }
 
 /** Returns the text that follows the name of a member whose node has yet to report on it. */
-export const doubtText = (view: View, { nodeId }: QuorumMember): string =>
+export const unreportedText = (view: View, { nodeId }: QuorumMember): string =>
   `has yet to be reported by node ${hostOfNode(view, nodeId)}`;
 
 /** Returns the service's slots, including empty ones for replicas that have no task yet, up to a bound that no database reaches. */
@@ -167,7 +167,7 @@ export const membersOf = (view: View, quorum: string, now: number): readonly Quo
 export const isUp = ({ absence }: QuorumMember): boolean => absence === undefined;
 
 /** Returns when a plan that waits for these members must check again, ms. A member recovers from a crash without any stored change. */
-export const nextLookAt = (members: readonly QuorumMember[], now: number): number =>
+export const nextCheckAt = (members: readonly QuorumMember[], now: number): number =>
   members.some(({ health, isRunning }) => isRunning && isCrashing(health)) ? now + 1_000 : Infinity;
 
 /** Returns a summary such as "2 of 3 members are up". */
@@ -192,12 +192,12 @@ export function stopObstacle(
   now: number,
   isLastCheck = false,
 ): string | undefined {
-  const doubted = (one: QuorumMember): QuorumMember =>
+  const withPendingReport = (one: QuorumMember): QuorumMember =>
     isLastCheck && isUp(one) && now < one.reportDueAt
-      ? { ...one, absence: doubtText(view, one) }
+      ? { ...one, absence: unreportedText(view, one) }
       : one;
   for (const quorum of quorums) {
-    const members = membersOf(view, quorum, now).map(doubted);
+    const members = membersOf(view, quorum, now).map(withPendingReport);
     const stopped = members.filter((one) => one.isRunning && stops(one)).map(({ name }) => name);
     const missing = absenceText(members.filter((one) => !stops(one)));
     if (stopped.length > 0 && missing !== '')

@@ -1,6 +1,6 @@
 import { limits } from '../../common/limits.ts';
 import { containerName, type Node, type Task } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import type { VolumeCopy } from '../../model/volume-home.ts';
 import { shellWord } from '../../common/shell.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
@@ -30,7 +30,7 @@ import {
   mayMountOn,
   needsSurvey,
   peersOf,
-  volumesAround,
+  volumesForPlacement,
   type Wait,
 } from '../volume-placement/homes.ts';
 import { type PinnedPath, pathProblem, pinnedPathsOf } from '../volume-placement/host-paths.ts';
@@ -148,14 +148,16 @@ export function affinityOf(
     ...nearData,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
-  const wishes = [
+  const preferences = [
     [...preferred, ...nearPeers(view, homes, task)],
     preferred,
     ...preferred.map((one) => [one]),
   ];
   return {
     attempts: [
-      ...wishes.filter((wish) => wish.length > 0).map((wish) => [...wish, ...required]),
+      ...preferences
+        .filter((preference) => preference.length > 0)
+        .map((preference) => [...preference, ...required]),
       required,
     ],
     explain: (nodes) => explainPins(view, pinned, paths, required, nodes),
@@ -194,7 +196,10 @@ const isStillWritten = (view: View, { nodeId }: PinnedPath, { serviceId, slot }:
   isNodeUp(view, nodeId) &&
   [...view.tasksOfService(serviceId)].some(
     (other) =>
-      other.slot === slot && other.nodeId === nodeId && isHere(other) && !isWanted(other.desired),
+      other.slot === slot &&
+      other.nodeId === nodeId &&
+      isLiveOnNode(other) &&
+      !isWanted(other.desired),
   );
 
 /** Returns a wait while the task's volume peers do not exist yet, or the nodes have yet to be searched for its volumes. */
@@ -202,7 +207,7 @@ function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): 
   const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
   if (now < until && peersOf(view, task).includes(undefined)) return { err: '', until };
   const isFull = view.count('home') >= limits.volumeHomesMax;
-  const unknown = volumesAround(view, task).map((name) => homes.get(name));
+  const unknown = volumesForPlacement(view, task).map((name) => homes.get(name));
   return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
     ? { err: '' }
     : undefined;
@@ -217,7 +222,7 @@ function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
       until,
     };
   // until it has stopped, it holds ports and resources that its successor may need on that node
-  const isStopping = isHere(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
+  const isStopping = isLiveOnNode(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
   return isStopping ? { err: '' } : undefined;
 }
 

@@ -60,7 +60,7 @@ export class Capacity {
     );
   }
 
-  hasRoomFor(needs: Needs): boolean {
+  hasCapacityFor(needs: Needs): boolean {
     return this.fits(needs) && this.hasPorts(needs);
   }
 
@@ -68,7 +68,7 @@ export class Capacity {
     this.#add(needs, 1);
   }
 
-  give(needs: Needs): void {
+  release(needs: Needs): void {
     this.#add(needs, -1);
   }
 

@@ -15,7 +15,7 @@ import { neededBy } from './start-order.ts';
 // Preemption: chooses tasks of lower priority to stop, so that waiting tasks fit.
 
 /** The tasks that must leave a host to free capacity for one more. */
-interface Offer {
+interface Preemption {
   readonly host: LoadedNode;
   readonly tasks: readonly Task[];
   /** The highest priority among them; -infinity without any. */
@@ -31,41 +31,41 @@ interface Offer {
  * @param waiting one of the waiting tasks; the others have the same spec
  * @param count how many tasks wait
  */
-export function makeRoom(
+export function findPreemptions(
   waiting: Task,
   count: number,
   filters: readonly Filter[],
   hosts: Iterable<LoadedNode>,
   { view, vacancies }: PassDraft,
-): readonly Offer[] {
+): readonly Preemption[] {
   const needs = needsOf(waiting);
-  const others = filters.filter(({ isAboutRoom }) => isAboutRoom !== true);
-  const priority = rankOf(waiting);
-  const mayGo = preemptionTest(waiting, view);
-  const offers: Offer[] = [];
+  const others = filters.filter(({ dependsOnCapacity }) => dependsOnCapacity !== true);
+  const priority = priorityOfTask(waiting);
+  const mayPreempt = preemptionTest(waiting, view);
+  const preemptions: Preemption[] = [];
   if (others.length === filters.length) return [];
   for (const host of hosts) {
-    const below = host.below(priority);
+    const below = host.usageBelow(priority);
     if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
     if (!others.every((filter) => filter.accepts(host))) continue;
-    const offer = vacancies.without(host, waiting, (occupants) => {
+    const preemption = vacancies.withReservationsHeld(host, waiting, (occupants) => {
       const tasks = [...view.tasksOfNode(host.node.id)].filter((one) => !occupants.includes(one));
-      return offerOf(host, needs, mayGo, tasks);
+      return preemptionOn(host, needs, mayPreempt, tasks);
     });
-    if (offer !== undefined) offers.push(offer);
-    if (offers.length === limits.roomOffersMax) break;
+    if (preemption !== undefined) preemptions.push(preemption);
+    if (preemptions.length === limits.preemptionCandidatesMax) break;
   }
-  offers.sort((a, b) => a.priority - b.priority || a.tasks.length - b.tasks.length);
-  return offers.slice(0, count);
+  preemptions.sort((a, b) => a.priority - b.priority || a.tasks.length - b.tasks.length);
+  return preemptions.slice(0, count);
 }
 
 /** Returns a test for the tasks that the waiting one may preempt. */
 export function preemptionTest(waiting: Task, view: View): (task: Task) => boolean {
-  const priority = rankOf(waiting);
+  const priority = priorityOfTask(waiting);
   const needed = neededBy(waiting, view);
   return (task) =>
-    rankOf(task) < priority &&
-    comesBack(task) &&
+    priorityOfTask(task) < priority &&
+    isRestartable(task) &&
     !needed.has(task.serviceId) &&
     quorumOfTask(view, task) === undefined;
 }
@@ -75,52 +75,52 @@ export const isLeaving = ({ desired, displaced }: Task): boolean =>
   !isWanted(desired) || displaced === true;
 
 /** Returns the tasks to preempt on one host, or undefined if its capacity does not suffice even without all tasks of lower priority. */
-function offerOf(
+function preemptionOn(
   host: LoadedNode,
   needs: Needs,
-  mayGo: (task: Task) => boolean,
+  mayPreempt: (task: Task) => boolean,
   tasks: readonly Task[],
-): Offer | undefined {
+): Preemption | undefined {
   const { capacity } = host;
   const take = (task: Task): void => capacity.take(loadOf(task).needs);
-  const give = (task: Task): void => capacity.give(loadOf(task).needs);
-  const fits = (): boolean => capacity.hasRoomFor(needs);
+  const release = (task: Task): void => capacity.release(loadOf(task).needs);
+  const fits = (): boolean => capacity.hasCapacityFor(needs);
   const leaving: Task[] = [];
-  const lesser: Task[] = [];
+  const preemptible: Task[] = [];
   for (const task of tasks) {
     if (!holdsPlace(task)) continue;
     if (isLeaving(task)) leaving.push(task);
-    else if (mayGo(task)) lesser.push(task);
+    else if (mayPreempt(task)) preemptible.push(task);
   }
-  leaving.forEach(give);
-  const going: Task[] = [];
-  for (const task of lesser.sort(leastFirst)) {
+  leaving.forEach(release);
+  const chosen: Task[] = [];
+  for (const task of preemptible.sort(leastFirst)) {
     if (fits()) break;
-    give(task);
-    going.push(task);
+    release(task);
+    chosen.push(task);
   }
   const isEnough = fits();
   // Spare the tasks whose resources turn out not to be needed. The first ones chosen may have been too small to matter.
-  const needed = going.toReversed().filter((task) => {
+  const needed = chosen.toReversed().filter((task) => {
     take(task);
     if (isEnough && fits()) return false;
-    give(task);
+    release(task);
     return true;
   });
   // restore the capacity: this was only a calculation
   [...leaving, ...needed].forEach(take);
   if (!isEnough) return undefined;
-  const making = [...needed, ...leaving.filter(({ displaced }) => displaced === true)];
+  const freeing = [...needed, ...leaving.filter(({ displaced }) => displaced === true)];
   return {
     host,
     tasks: needed,
-    priority: Math.max(...needed.map(rankOf)),
-    ...(making.length > 0 && { held: beyond(needs, making) }),
+    priority: Math.max(...needed.map(priorityOfTask)),
+    ...(freeing.length > 0 && { held: needsNotFreedBy(needs, freeing) }),
   };
 }
 
 /** Returns the part of a task's needs that these tasks do not free. */
-function beyond(needs: Needs, tasks: readonly Task[]): Needs {
+function needsNotFreedBy(needs: Needs, tasks: readonly Task[]): Needs {
   const sum = (of: 'nanoCpus' | 'memoryBytes'): number =>
     tasks.reduce((total, task) => total + loadOf(task).needs[of], 0);
   return {
@@ -131,9 +131,9 @@ function beyond(needs: Needs, tasks: readonly Task[]): Needs {
 }
 
 /** Reports whether a preempted task would be replaced. One that is never restarted would be lost. */
-const comesBack = ({ spec }: Task): boolean => spec.RestartPolicy?.Condition !== 'none';
+const isRestartable = ({ spec }: Task): boolean => spec.RestartPolicy?.Condition !== 'none';
 
-const rankOf = ({ serviceLabels }: Task): number => priorityOf(serviceLabels);
+const priorityOfTask = ({ serviceLabels }: Task): number => priorityOf(serviceLabels);
 /** Sorts tasks by lowest priority, and within one priority the newest first, because it has done the least work. */
 const leastFirst = (a: Task, b: Task): number =>
-  rankOf(a) - rankOf(b) || b.meta.createdAt - a.meta.createdAt;
+  priorityOfTask(a) - priorityOfTask(b) || b.meta.createdAt - a.meta.createdAt;

@@ -70,12 +70,12 @@ export class FailedStarts {
     const { periods, failing } = failures;
     const accepts = (host: LoadedNode): boolean => filters.every((one) => one.accepts(host));
     const hasJob = (host: LoadedNode): boolean => this.#jobsOn(host, task).length > 0;
-    const besides = (ids: ReadonlySet<string>): readonly LoadedNode[] =>
+    const hostsExcept = (ids: ReadonlySet<string>): readonly LoadedNode[] =>
       [...this.#nodes.hosts()].filter(({ node }) => !ids.has(node.id));
-    const isStalled = failing.size > 0 && !besides(failing).some(hasJob);
+    const isStalled = failing.size > 0 && !hostsExcept(failing).some(hasJob);
 
     // A failure on all nodes blames none. They take turns, so that one which has recovered gets a job.
-    if (isStalled && !besides(failing).some(accepts)) {
+    if (isStalled && !hostsExcept(failing).some(accepts)) {
       const next = [...failing].flatMap((id) => this.#nodes.host(id) ?? []).find(accepts);
       if (next === undefined || hasJob(next)) return undefined;
       return { nodeIds: new Set([...failing].filter((id) => id !== next.node.id)) };
@@ -88,7 +88,7 @@ export class FailedStarts {
       if (now < endsAt || this.#awaitsTrial(task, id, endsAt)) nodeIds.add(id);
     }
     if (nodeIds.size === 0) return undefined;
-    if (!besides(nodeIds).some(hasJob)) return { nodeIds };
+    if (!hostsExcept(nodeIds).some(hasJob)) return { nodeIds };
     // That job's place will become free. Otherwise, a broken node would fail the whole queue while the others are full.
     const filter = onNode(({ id }) => !nodeIds.has(id), 'jobs recently failed to start on');
     return { nodeIds, exclusion: { filter, until } };
@@ -117,7 +117,7 @@ export class FailedStarts {
     const at = attemptedAt(task);
     const failures = this.#failuresOf(task) ?? { periods: new Map(), failing: new Set() };
     const { periods, failing }: Failures = failures;
-    setNewest(this.#failures, this.#keyOf(task), failures, limits.nodeFailingServicesKept);
+    setNewest(this.#failures, this.#keyOf(task), failures, limits.nodeFailingServicesRetained);
     const last = periods.get(nodeId);
     const next = { since: at, endsAt: at + durationAfter(last) };
     // Jobs that fail together count as one failure.

@@ -21,7 +21,7 @@ import { clusterMounts, Volumes } from './volumes.ts';
 /** A condition that a node must meet for a task. */
 export interface Filter {
   /** Set if the condition depends on what the host's tasks use, so that a preemption can satisfy it. */
-  readonly isAboutRoom?: true;
+  readonly dependsOnCapacity?: true;
   readonly accepts: (host: LoadedNode) => boolean;
   /** Explains with Swarm's text that the filter refused `count` nodes, among them `first`. */
   readonly explain: (count: number, first: LoadedNode) => string;
@@ -68,7 +68,7 @@ function resources(task: Task): readonly Filter[] {
   if (needs.nanoCpus === 0 && needs.memoryBytes === 0 && needs.generic.length === 0) return [];
   return [
     {
-      isAboutRoom: true,
+      dependsOnCapacity: true,
       accepts: ({ capacity }) => capacity.fits(needs),
       explain: (count) => `insufficient resources on ${nodes(count)}`,
     },
@@ -87,12 +87,12 @@ function plugins(spec: TaskSpec): readonly Filter[] {
   const hasAll = (node: Node): boolean =>
     volumes.every((name) => hasPlugin(node, 'Volume', name)) &&
     // Nodes that list no log drivers at all accept any.
-    (!needsLog || !tellsOf(node, 'Log') || hasPlugin(node, 'Log', log));
+    (!needsLog || !listsPluginsOfType(node, 'Log') || hasPlugin(node, 'Log', log));
   return [onNode(hasAll, 'missing plugin on')];
 }
 
 const pluginsOf = (node: Node) => node.description?.engine.plugins ?? [];
-const tellsOf = (node: Node, type: string): boolean =>
+const listsPluginsOfType = (node: Node, type: string): boolean =>
   pluginsOf(node).some((plugin) => plugin.type === type);
 const hasPlugin = (node: Node, type: string, name: string): boolean =>
   pluginsOf(node).some(
@@ -222,7 +222,7 @@ function freePorts(task: Task, view: View): readonly Filter[] {
     needsOf(old).ports.some(({ key }) => needs.ports.some((port) => port.key === key));
   return [
     {
-      isAboutRoom: true,
+      dependsOnCapacity: true,
       accepts: ({ capacity }) => capacity.hasPorts(needs),
       explain: (count) =>
         `host-mode port already in use on ${nodes(count)}${orderAdvice(task, view, hasPort)}`,

@@ -32,11 +32,11 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
   const open = [...ended].filter(([slot]) => !complete.has(slot)).map(([, task]) => task);
   const failed = open.find(hasFailed);
   if (failed !== undefined) return { state: 'failed', error: errorOf(failed) };
-  const isAtWork = open.some(({ desired }) => isWanted(desired));
+  const isInProgress = open.some(({ desired }) => isWanted(desired));
   const isLost = open.some(({ desired }) => !isWanted(desired));
   const total = job.spec.Mode.ReplicatedJob?.TotalCompletions;
   // a global job is for the nodes that are available
-  if (total === undefined && isAtWork) return { state: 'working' };
+  if (total === undefined && isInProgress) return { state: 'working' };
   if (complete.size >= (total ?? 1)) return { state: 'complete' };
   return isLost
     ? { state: 'failed', error: 'a task has lost its node, and is not restarted' }

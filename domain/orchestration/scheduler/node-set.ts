@@ -44,7 +44,7 @@ export class LoadedNode {
   }
 
   /** Returns what the tasks below this priority use, or undefined if there are none. */
-  below(priority: number): Share | undefined {
+  usageBelow(priority: number): Share | undefined {
     let all: Share | undefined;
     for (const [other, { tasks, nanoCpus, memoryBytes }] of this.#shares) {
       if (other >= priority) continue;
@@ -58,7 +58,7 @@ export class LoadedNode {
 
   /** Adds a task's load to the totals by priority, or subtracts it. Only `NodeSet.add` and `NodeSet.remove` call it. */
   share({ needs, priority, active }: Load, sign: 1 | -1): void {
-    const key = active ? priority : leaving;
+    const key = active ? priority : stoppingPriority;
     const share = entryIn(this.#shares, key, () => ({ tasks: 0, nanoCpus: 0, memoryBytes: 0 }));
     share.tasks += sign;
     share.nanoCpus += sign * needs.nanoCpus;
@@ -69,8 +69,8 @@ export class LoadedNode {
   /** Records that a task of one version of a service (`key`) failed on this node at `at`, ms. */
   fail(key: string, at: number): void {
     const times = this.#failures.get(key) ?? [];
-    if (times.push(at) > limits.nodeFailuresKept) times.shift();
-    setNewest(this.#failures, key, times, limits.nodeFailingServicesKept);
+    if (times.push(at) > limits.nodeFailuresRetained) times.shift();
+    setNewest(this.#failures, key, times, limits.nodeFailingServicesRetained);
   }
 
   recentFailures(key: string, now: number): number {
@@ -81,7 +81,7 @@ export class LoadedNode {
 }
 
 /** The priority under which stopping tasks are counted. It is the lowest, because they free their capacity for any other task. */
-const leaving = Number.NEGATIVE_INFINITY;
+const stoppingPriority = Number.NEGATIVE_INFINITY;
 
 /** What some tasks use of their host. */
 interface Share {
@@ -148,7 +148,7 @@ export class NodeSet {
   }
 
   remove(host: LoadedNode, load: Load): void {
-    host.capacity.give(load.needs);
+    host.capacity.release(load.needs);
     host.share(load, -1);
     if (load.active) this.#count(host, load.serviceId, -1);
   }

@@ -39,7 +39,7 @@ export const newPass = (
 });
 
 /** Returns how many more changes the pass may make. */
-export const roomIn = ({ changes, homes, changesMax }: PassDraft): number =>
+export const remainingChangesIn = ({ changes, homes, changesMax }: PassDraft): number =>
   changesMax - changes.length - homes.size;
 
 /** Returns the task's filters, which take into account what this pass has assigned and what it keeps for other replicas. */
@@ -49,7 +49,7 @@ export const filtersIn = (
 ): readonly Filter[] => [...filtersOf(task, view, volumes), ...vacancies.filtersFor(task)];
 
 /** Claims generic resources and CSI volumes for a task on its node, and returns the task's fields for them. Most tasks need neither. */
-export const claimed = (
+export const claimResources = (
   { claims, volumes }: PassDraft,
   { node }: LoadedNode,
   { needs }: Load,
@@ -62,7 +62,7 @@ export const claimed = (
 /** Stores why a task waits as its error, unless it already has that error or the pass is full. */
 export function explainWait(id: string, err: string, draft: PassDraft): void {
   const task = draft.view.task(id);
-  if (task === undefined || task.status.err === err || roomIn(draft) <= 0) return;
+  if (task === undefined || task.status.err === err || remainingChangesIn(draft) <= 0) return;
   const status = { ...task.status, at: draft.now, err };
   draft.changes.push({ op: 'patch', kind: 'task', id, fields: { status } });
 }

@@ -157,7 +157,11 @@ function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
   for (const host of hosts) {
     // A host that was used comes again, with its new load.
     if (seen.has(host) || !ranking.accepts(host)) continue;
-    const candidate = { host, failures: failures(host, ranking), tasks: ofService(host, ranking) };
+    const candidate = {
+      host,
+      failures: penaltyOf(host, ranking),
+      tasks: serviceTasksOn(host, ranking),
+    };
     seen.set(host, candidate);
     if (candidate.failures > 0 || candidate.tasks > 0) continue;
     candidate.tasks += 1;
@@ -168,7 +172,7 @@ function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
     if (ranking.accepts(best.host)) {
       best.tasks += 1;
       yield best.host;
-      heap.grown();
+      heap.siftTop();
     } else heap.drop();
 }
 
@@ -178,11 +182,11 @@ function* leastUsed(
   ranking: Ranking,
   usedOn: (host: LoadedNode) => number,
 ): Generator<LoadedNode, void> {
-  const costOn = (host: LoadedNode): number => costOf(ofService(host, ranking), usedOn(host));
+  const costOn = (host: LoadedNode): number => costOf(serviceTasksOn(host, ranking), usedOn(host));
   const candidates = [...hosts].filter(ranking.accepts).map((host) => ({
     host,
-    failures: failures(host, ranking),
-    tasks: ofService(host, ranking),
+    failures: penaltyOf(host, ranking),
+    tasks: serviceTasksOn(host, ranking),
     cost: costOn(host),
   }));
   const heap = new Heap(
@@ -194,14 +198,14 @@ function* leastUsed(
       yield best.host;
       best.tasks += 1;
       best.cost = costOn(best.host);
-      heap.grown();
+      heap.siftTop();
     } else heap.drop();
 }
 
 /** Ranks hosts by recent failures, then by their number of tasks, the fullest first. Filters check the capacity. */
 function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
   const compare = (a: LoadedNode, b: LoadedNode): number =>
-    failures(a, ranking) - failures(b, ranking) || b.active - a.active || a.order - b.order;
+    penaltyOf(a, ranking) - penaltyOf(b, ranking) || b.active - a.active || a.order - b.order;
   const heap = new Heap([...hosts], compare);
   // a host that gets a task remains the fullest
   for (let host = heap.top; host !== undefined; host = heap.top)
@@ -209,14 +213,14 @@ function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
     else heap.drop();
 }
 
-const ofService = (host: LoadedNode, { serviceId }: Ranking): number =>
+const serviceTasksOn = (host: LoadedNode, { serviceId }: Ranking): number =>
   host.activeOf.get(serviceId) ?? 0;
 
 /**
  * Returns a host's penalty for the ranking. Recent failures count only from `failuresMax` on. A low disk and an image that was not
  * prefetched count for less than that.
  */
-function failures(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
+function penaltyOf(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
   const recent = host.recentFailures(failureKey, now);
   const lacksImage = prepared?.has(host.node.id) === false;
   return (lacksImage ? 2 : 0) + (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
@@ -244,7 +248,7 @@ function branch(
   order = 0,
 ): Branch {
   const [label, ...rest] = labels;
-  const load = hosts.reduce((sum, host) => sum + ofService(host, ranking), 0);
+  const load = hosts.reduce((sum, host) => sum + serviceTasksOn(host, ranking), 0);
   if (label === undefined) return { load, order, picker: inOrder(hosts, ranking) };
   // nodes without the label form one group
   const byValue = Map.groupBy(hosts, ({ node }) => label(node));
@@ -260,7 +264,7 @@ function* spreadOver(heap: Heap<Branch>): Generator<LoadedNode, void> {
     const { value: host } = least.picker.next();
     if (host !== undefined) {
       least.load += 1;
-      heap.grown();
+      heap.siftTop();
       yield host;
     } else heap.drop();
   }

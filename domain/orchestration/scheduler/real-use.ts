@@ -27,7 +27,7 @@ export interface RealUse {
 export const unknownUse: RealUse = { node: () => undefined, task: () => undefined };
 
 /** The utilization that is assumed for a node until its reports show its load. */
-export const usedAtFirst = 0.5;
+export const initialUtilization = 0.5;
 /** What a new task is expected to use in addition to its reservation, as a share of its node. */
 const taskShare = 0.05;
 
@@ -56,7 +56,10 @@ export function expectedOf(node: Node, tasks: Iterable<Task>): number {
 
 /** Returns a host's measured utilization, plus an estimate for the tasks that it got too recently for its reports. */
 export function usedOn(host: LoadedNode, realUse: RealUse): number {
-  const { used, expected } = realUse.node(host.node.id) ?? { used: usedAtFirst, expected: 0 };
+  const { used, expected } = realUse.node(host.node.id) ?? {
+    used: initialUtilization,
+    expected: 0,
+  };
   return used + expectedOn(host) - expected;
 }
 

@@ -28,7 +28,7 @@ export const isPinned = (view: View, task: Task): boolean =>
   localClaimsOf(view, task).some((claim) => claim.isPinned) || pinnedPathsOf(view, task).length > 0;
 
 /** Returns the highest priority against which a replica keeps its reservation on this node; undefined if it keeps none there. */
-export function keptAgainst(view: View, task: Task, nodeId: string): number | undefined {
+export function highestBlockedPriority(view: View, task: Task, nodeId: string): number | undefined {
   const pinned = localClaimsOf(view, task).filter((claim) => claim.isPinned);
   const paths = pinnedPathsOf(view, task);
   const data = [...pinned.flatMap(({ name }) => homesOf(view.get('home', name))), ...paths];
@@ -65,7 +65,7 @@ export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
  * Returns until when a task that does not fit its node may still get capacity there, ms. In a rollback, the tasks that got its
  * resources are stopping too.
  */
-export const roomExpectedUntil = ({ byUpdate, meta }: Task): number =>
+export const capacityExpectedUntil = ({ byUpdate, meta }: Task): number =>
   byUpdate ? meta.createdAt + earlyCrashMs : 0;
 
 const provenAt = ({ runningAt = Number.POSITIVE_INFINITY }: Task): number =>
@@ -107,5 +107,7 @@ export function reservationAfter(
   const old = reservationOf(service, last, now);
   if (old === undefined || isEmpty(old.needs)) return undefined;
   // a task that has only waited passes it on in any case, because a rollback may undo what has kept that task from the node
-  return last.nodeId === '' || keptAgainst(view, last, old.nodeId) !== undefined ? old : undefined;
+  return last.nodeId === '' || highestBlockedPriority(view, last, old.nodeId) !== undefined
+    ? old
+    : undefined;
 }

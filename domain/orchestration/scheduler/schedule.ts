@@ -7,14 +7,21 @@ import type { Context, View } from '../../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../../common/task-state.ts';
 import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
 import { holdsPlace } from './claims.ts';
-import { makeRoom } from './displace.ts';
+import { findPreemptions } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
 import { attemptedAt, FailedStarts } from './failed-starts.ts';
 import { type Filter, filtersOf } from './filter.ts';
 import { loadedNodeOf, loadOf } from './load.ts';
 import { type Needs, needsOf } from '../../spec/needs.ts';
 import { type Load, type LoadedNode, NodeSet } from './node-set.ts';
-import { claimed, explainWait, filtersIn, newPass, type PassDraft, roomIn } from './pass.ts';
+import {
+  claimResources,
+  explainWait,
+  filtersIn,
+  newPass,
+  type PassDraft,
+  remainingChangesIn,
+} from './pass.ts';
 import { pickSparing, preparedNodes, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
@@ -59,9 +66,9 @@ export class Scheduler {
   /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
   readonly #held: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
   /** Capacity of tasks that have ended, reserved for their replacements; by the ID of the present holder. */
-  readonly #left = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
+  readonly #vacated = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
   /** A counter that grows whenever a waiting task might fit that did not fit before. Stuck groups are retried only then. */
-  #room = 0;
+  #capacityVersion = 0;
   readonly #failures: Failure[] = [];
   #isAwaiting = false;
   #isKeeping = false;
@@ -77,16 +84,16 @@ export class Scheduler {
     for (const node of view.list('node')) this.#put(node);
     const ofJobs: Task[] = [];
     for (const task of view.list('task')) {
-      this.#take(task.id, undefined, task);
+      this.#observeTask(task.id, undefined, task);
       if (task.run !== undefined) ofJobs.push(task);
     }
     for (const task of ofJobs.sort((a, b) => attemptedAt(a) - attemptedAt(b)))
-      this.#takeAttempt(undefined, task);
+      this.#observeAttempt(undefined, task);
   }
 
   /** Applies one transaction of the log. */
   observe(applied: readonly Applied[]): void {
-    this.#takeBack();
+    this.#undoProposals();
     // A transaction with deletions only does not show its index.
     this.#index =
       applied.find(({ after }) => after !== undefined)?.after?.meta.version ?? Number.NaN;
@@ -95,11 +102,11 @@ export class Scheduler {
       if (kind === 'task' && before === undefined && after !== undefined) this.#inherit(after);
     for (const change of applied)
       if (change.kind === 'task') {
-        this.#take(change.id, change.before, change.after);
-        if (change.after?.run !== undefined) this.#takeAttempt(change.before, change.after);
-      } else if (change.kind === 'volume' || switchesEncryption(change)) this.#room += 1;
+        this.#observeTask(change.id, change.before, change.after);
+        if (change.after?.run !== undefined) this.#observeAttempt(change.before, change.after);
+      } else if (change.kind === 'volume' || switchesEncryption(change)) this.#capacityVersion += 1;
       else if (change.kind === 'node') {
-        this.#room += 1;
+        this.#capacityVersion += 1;
         if (change.after === undefined) this.#nodes.delete(change.id);
         else this.#put(change.after);
       }
@@ -111,28 +118,32 @@ export class Scheduler {
     ctx: Pick<Context, 'now'>,
     changesMax: number = limits.transactionChangesMax,
   ): SchedulerPass {
-    if (this.#takeBack() || this.#isKeeping) this.#room += 1;
+    if (this.#undoProposals() || this.#isKeeping) this.#capacityVersion += 1;
     this.#release();
     this.#isAwaiting = false;
     const draft = newPass(view, ctx.now, changesMax, this.#keepers);
-    const left = [...this.#left]
-      .flatMap(([id, room]) => (draft.vacancies.has(id, room.host) ? [] : room))
+    const left = [...this.#vacated]
+      .flatMap(([id, vacated]) => (draft.vacancies.has(id, vacated.host) ? [] : vacated))
       .sort((a, b) => a.load.priority - b.load.priority);
     let highest = left.pop();
     for (const group of this.#waiting.groups()) {
-      if (roomIn(draft) <= 0) break;
+      if (remainingChangesIn(draft) <= 0) break;
       while (highest !== undefined && highest.load.priority > group.priority) {
         this.#hold(highest.host, highest.load.needs);
         highest = left.pop();
       }
-      this.#try(group, draft);
+      this.#scheduleGroup(group, draft);
     }
     const { homes, changes, vacancies } = draft;
     this.#isKeeping = vacancies.hasRefused;
     const wakeAt = this.#isKeeping ? Math.min(draft.wakeAt, vacancies.endsAt) : draft.wakeAt;
     // a home is recorded before its first task, also if only a part of the changes is written
     changes.unshift(...homes.changes());
-    return { changes, more: roomIn(draft) <= 0, ...(Number.isFinite(wakeAt) && { wakeAt }) };
+    return {
+      changes,
+      more: remainingChangesIn(draft) <= 0,
+      ...(Number.isFinite(wakeAt) && { wakeAt }),
+    };
   }
 
   /** Whether tasks waited for other services, for volumes or for the end of an avoidance in the last pass. */
@@ -151,7 +162,7 @@ export class Scheduler {
   }
 
   /** Tries to schedule one group of waiting tasks. An exception is recorded for this group, and does not affect the others. */
-  #try(group: WaitingGroup, draft: PassDraft): void {
+  #scheduleGroup(group: WaitingGroup, draft: PassDraft): void {
     const before = group.stuck?.err;
     try {
       const ids = waitingIds(draft.view, group, draft.view.index === this.#index);
@@ -169,7 +180,7 @@ export class Scheduler {
     } catch (error) {
       const err = `the scheduler cannot read this task: ${errorText(error)}`;
       if (before !== err) this.#fail('service', group.serviceId, errorText(error));
-      group.stuck = { err, room: this.#room };
+      group.stuck = { err, capacityVersion: this.#capacityVersion };
       for (const id of group.ids) explainWait(id, err, draft);
     }
   }
@@ -185,31 +196,31 @@ export class Scheduler {
   }
 
   /** Applies a change of a task to the scheduler's index. A task that cannot be read is recorded as a failure, and ignored. */
-  #take(id: string, before: Task | undefined, after: Task | undefined): void {
+  #observeTask(id: string, before: Task | undefined, after: Task | undefined): void {
     try {
       this.#keepers.observe(before, after);
-      this.#see(before, after);
+      this.#updateLoad(before, after);
     } catch (error) {
       this.#fail('task', id, errorText(error));
     }
   }
 
   /** Notes whether a job's task could start. */
-  #takeAttempt(before: Task | undefined, after: Task): void {
+  #observeAttempt(before: Task | undefined, after: Task): void {
     try {
-      if (this.#failedStarts.observe(before, after)) this.#room += 1;
+      if (this.#failedStarts.observe(before, after)) this.#capacityVersion += 1;
     } catch (error) {
       this.#fail('task', after.id, errorText(error));
     }
   }
 
   #fail(kind: Failure['kind'], id: string, reason: string): void {
-    if (this.#failures.length < limits.schedulingFailuresKept)
+    if (this.#failures.length < limits.schedulingFailuresRetained)
       this.#failures.push({ kind, id, reason });
   }
 
   /** Undoes the last pass's tentative assignments, which the committed ones replace. Returns whether there were any. */
-  #takeBack(): boolean {
+  #undoProposals(): boolean {
     const proposals = this.#proposals;
     this.#proposals = [];
     for (const { group, load, ids, hosts } of proposals) {
@@ -221,23 +232,26 @@ export class Scheduler {
 
   /** Frees reserved capacity; each pass reserves again what is needed. */
   #release(): void {
-    if (this.#held.length > 0) this.#room += 1;
-    for (const { host, needs } of this.#held.splice(0)) host.capacity.give(needs);
+    if (this.#held.length > 0) this.#capacityVersion += 1;
+    for (const { host, needs } of this.#held.splice(0)) host.capacity.release(needs);
   }
 
   /** Places a group of interchangeable tasks. If some do not fit, it marks the group as stuck and tries a preemption. */
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     let done = 0;
-    if (group.stuck?.room !== this.#room || draft.now >= (group.stuck.until ?? Infinity)) {
+    if (
+      group.stuck?.capacityVersion !== this.#capacityVersion ||
+      draft.now >= (group.stuck.until ?? Infinity)
+    ) {
       delete group.stuck;
       const own = filtersIn(draft, first);
       const { nodeIds, exclusion } = this.#failedStarts.avoidanceFor(first, own, draft.now) ?? {};
       const filters = exclusion ? [...own, exclusion.filter] : own;
-      const tried = ids.slice(0, roomIn(draft));
+      const tried = ids.slice(0, remainingChangesIn(draft));
       done = this.#place(group, first, tried, filters, draft, nodeIds);
       if (done < tried.length) {
         const err = explainNone(filters, this.#nodes.hosts());
-        group.stuck = { err, room: this.#room, until: exclusion?.until };
+        group.stuck = { err, capacityVersion: this.#capacityVersion, until: exclusion?.until };
         this.#displace(first, tried.length - done, filters, this.#nodes.hosts(), draft);
       }
     }
@@ -255,7 +269,7 @@ export class Scheduler {
     const { view, homes, now } = draft;
     const common = filtersOf(first, view, draft.volumes);
     for (const task of ids.flatMap((id) => view.task(id) ?? [])) {
-      if (roomIn(draft) <= 0) return;
+      if (remainingChangesIn(draft) <= 0) return;
       const filters = [...common, ...draft.vacancies.filtersFor(task)];
       const affinity = affinityOf(view, homes, task, filters, now);
       if ('err' in affinity) {
@@ -311,7 +325,7 @@ export class Scheduler {
       this.#nodes.add(host, load);
       draft.vacancies.fill(first, host.node.id);
       hosts.push(host);
-      const fields = { nodeId: host.node.id, status, ...claimed(draft, host, load, first) };
+      const fields = { nodeId: host.node.id, status, ...claimResources(draft, host, load, first) };
       if (take) Object.assign(fields, take(host.node.id));
       draft.changes.push({ op: 'patch', kind: 'task', id, fields });
     }
@@ -332,14 +346,14 @@ export class Scheduler {
     const confirmed: string[] = [];
     const hosts: LoadedNode[] = [];
     for (const id of ids) {
-      if (roomIn(draft) <= 0) break;
+      if (remainingChangesIn(draft) <= 0) break;
       const host = this.#nodes.host(draft.view.task(id)?.nodeId ?? '');
       const err = host === undefined ? undefined : explainRefusal(filters, host);
       if (host !== undefined && err === undefined) {
         this.#nodes.add(host, load);
         hosts.push(host);
         confirmed.push(id);
-        const fields = { status, ...claimed(draft, host, load, first) };
+        const fields = { status, ...claimResources(draft, host, load, first) };
         draft.changes.push({ op: 'patch', kind: 'task', id, fields });
       } else if (host !== undefined && err !== undefined) {
         explainWait(id, err, draft);
@@ -360,8 +374,8 @@ export class Scheduler {
     hosts: Iterable<LoadedNode>,
     draft: PassDraft,
   ): void {
-    for (const { host, tasks, held } of makeRoom(waiting, count, filters, hosts, draft)) {
-      if (roomIn(draft) < tasks.length) return;
+    for (const { host, tasks, held } of findPreemptions(waiting, count, filters, hosts, draft)) {
+      if (remainingChangesIn(draft) < tasks.length) return;
       for (const { id } of tasks)
         draft.changes.push({ op: 'patch', kind: 'task', id, fields: { displaced: true } });
       if (held !== undefined) this.#hold(host, held);
@@ -385,18 +399,18 @@ export class Scheduler {
 
   /** Passes the capacity of a task that has ended to its replacement. */
   #inherit({ id, replaces = '' }: Task): void {
-    const room = this.#left.get(replaces);
-    if (room === undefined) return;
-    this.#left.delete(replaces);
-    this.#left.set(id, room);
+    const vacated = this.#vacated.get(replaces);
+    if (vacated === undefined) return;
+    this.#vacated.delete(replaces);
+    this.#vacated.set(id, vacated);
   }
 
-  #see(before: Task | undefined, after: Task | undefined): void {
+  #updateLoad(before: Task | undefined, after: Task | undefined): void {
     const waited = before !== undefined && isWaiting(before);
     const waits = after !== undefined && isWaiting(after);
     // waiting tasks get capacity by priority, not by inheritance
     if (waits || after === undefined || !isWanted(after.desired) || holdsPlace(after))
-      this.#left.delete((after ?? before)?.id ?? '');
+      this.#vacated.delete((after ?? before)?.id ?? '');
     if (waits) {
       if (!waited) this.#waiting.enter(after);
       return;
@@ -413,7 +427,7 @@ export class Scheduler {
     if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
     // a task of lower priority that took the place would soon be displaced
     if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
-      this.#left.set(after.id, { host, load: loadOf(before) });
+      this.#vacated.set(after.id, { host, load: loadOf(before) });
   }
 
   #count(task: Task): void {
@@ -424,7 +438,7 @@ export class Scheduler {
   #uncount(task: Task): void {
     const host = loadedNodeOf(this.#nodes, task);
     if (host === undefined) return;
-    this.#room += 1;
+    this.#capacityVersion += 1;
     this.#nodes.remove(host, loadOf(task));
   }
 }

@@ -7,26 +7,26 @@ const halfMs = 50_000;
 
 /** The metrics that many senders report, smoothed over about a minute. Callers pass the time, ms, which must not go back. */
 export class SmoothedReports<T extends Readonly<Record<string, number>>> {
-  readonly #last = new Map<string, { readonly at: number; readonly figures: T }>();
+  readonly #last = new Map<string, { readonly at: number; readonly metrics: T }>();
 
   /**
    * Merges a report into the sender's moving average.
    * @param first the values from which the average starts if the sender has no recent report
    */
-  add(sender: string, figures: T, now: number, first: T = figures): void {
-    const last = this.#fresh(sender, now) ?? { at: now - everyMs, figures: first };
+  add(sender: string, metrics: T, now: number, first: T = metrics): void {
+    const last = this.#fresh(sender, now) ?? { at: now - everyMs, metrics: first };
     // weighed by time, so that frequent reports have no more influence
     const weight = (now - last.at) / (now - last.at + halfMs);
-    const smooth = Object.entries(figures).map(([name, figure]) => {
-      const before = last.figures[name] ?? figure;
-      return [name, before + (figure - before) * weight] as const;
+    const smooth = Object.entries(metrics).map(([name, value]) => {
+      const before = last.metrics[name] ?? value;
+      return [name, before + (value - before) * weight] as const;
     });
-    this.#last.set(sender, { at: now, figures: Object.fromEntries(smooth) as T });
+    this.#last.set(sender, { at: now, metrics: Object.fromEntries(smooth) as T });
   }
 
   /** Returns a sender's smoothed metrics, or undefined if it has not reported lately. */
   of(sender: string, now: number): T | undefined {
-    return this.#fresh(sender, now)?.figures;
+    return this.#fresh(sender, now)?.metrics;
   }
 
   delete(sender: string): void {
@@ -37,7 +37,7 @@ export class SmoothedReports<T extends Readonly<Record<string, number>>> {
     this.#last.clear();
   }
 
-  #fresh(sender: string, now: number): { readonly at: number; readonly figures: T } | undefined {
+  #fresh(sender: string, now: number): { readonly at: number; readonly metrics: T } | undefined {
     const last = this.#last.get(sender);
     return last !== undefined && now - last.at <= validMs ? last : undefined;
   }

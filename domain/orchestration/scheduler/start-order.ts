@@ -7,7 +7,7 @@ import { hasFinished } from '../../spec/labels/compose.ts';
 import { startsAfter } from '../../spec/labels/read.ts';
 import { isMemberSpec, quorumOf } from '../../spec/labels/quorum.ts';
 import { isAsleep } from '../../spec/labels/scale.ts';
-import { serviceMeant } from '../../store/lookups.ts';
+import { resolveServiceName } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
 import { hasCompleted } from './job-state.ts';
@@ -18,7 +18,7 @@ import { hasCompleted } from './job-state.ts';
 type Dependency = readonly [name: string, service: Service | undefined];
 
 const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
-  startsAfter(labels).map((name) => [name, serviceMeant(view, labels, name)]);
+  startsAfter(labels).map((name) => [name, resolveServiceName(view, labels, name)]);
 
 /** Yields the services after which a task starts. */
 function* namedBy(task: Task, view: View): Generator<Dependency> {

@@ -13,11 +13,11 @@ import type { Filter } from './filter.ts';
 import { loadOf } from './load.ts';
 import type { LoadedNode } from './node-set.ts';
 import {
-  keptAgainst,
+  highestBlockedPriority,
   mayUseFreed,
   reservationOf,
   rollbackExpectedUntil,
-  roomExpectedUntil,
+  capacityExpectedUntil,
 } from './reservation.ts';
 import { startedBefore } from './start-order.ts';
 
@@ -53,7 +53,7 @@ export class Keepers {
   }
 
   observe(before: Task | undefined, after: Task | undefined): void {
-    const [from, to] = [before && keptNodeOf(before), after && keptNodeOf(after)];
+    const [from, to] = [before && reservedNodeOf(before), after && reservedNodeOf(after)];
     if (before && from) {
       const tasks = this.#byNode.get(from);
       tasks?.delete(before.id);
@@ -64,24 +64,24 @@ export class Keepers {
 }
 
 /** Returns the ID of the node on which the task's replica may keep a reservation, or '' or undefined if there is none. */
-function keptNodeOf(task: Task): string | undefined {
+function reservedNodeOf(task: Task): string | undefined {
   const { oldReservation: old, nodeId, desired, status, run, slot } = task;
   // a replica whose restart policy has given up returns with a rollback
   if (!isWanted(desired)) return desired === 'shutdown' && old && endedItself(task) ? nodeId : '';
   // the scheduler may run between the end of a task and the plan that replaces it
   if (isTerminal(status.state)) return slot > 0 && run === undefined ? nodeId : '';
   if (old === undefined || nodeId === '') return old?.nodeId;
-  return isEmpty(beyond(old.needs, loadOf(task).needs)) ? '' : nodeId;
+  return isEmpty(excessOver(old.needs, loadOf(task).needs)) ? '' : nodeId;
 }
 
-const beyond = (needs: Needs, used: Needs): Needs =>
+const excessOver = (needs: Needs, used: Needs): Needs =>
   combined(needs, used, (a, b) => Math.max(0, a - b));
 
 const isSameReplica = (a: Task, b: Task): boolean =>
   a.serviceId === b.serviceId && a.slot === b.slot;
 
 const unusedOf = ({ needs, occupant }: Vacancy): Needs =>
-  beyond(needs, occupant ? loadOf(occupant).needs : noNeeds);
+  excessOver(needs, occupant ? loadOf(occupant).needs : noNeeds);
 
 /** Returns the vacancy with only that part of the old reservation which the replica's present task needs too. */
 const reduced = (vacancy: Vacancy): Vacancy => ({
@@ -90,11 +90,15 @@ const reduced = (vacancy: Vacancy): Vacancy => ({
 });
 
 /** Runs a calculation while the host's capacity lacks the unused parts of these vacancies. */
-function whileKept<T>({ capacity }: LoadedNode, kept: readonly Vacancy[], calculate: () => T): T {
-  const unused = kept.map(unusedOf);
+function whileReserved<T>(
+  { capacity }: LoadedNode,
+  reserved: readonly Vacancy[],
+  calculate: () => T,
+): T {
+  const unused = reserved.map(unusedOf);
   for (const needs of unused) capacity.take(needs);
   const result = calculate();
-  for (const needs of unused) capacity.give(needs);
+  for (const needs of unused) capacity.release(needs);
   return result;
 }
 
@@ -116,7 +120,7 @@ export class Vacancies {
 
   /** Reports whether the task's replica keeps a reservation on this host. */
   has(id: string, host: LoadedNode): boolean {
-    return this.#on(host).some(({ task }) => task.id === id);
+    return this.#vacanciesOn(host).some(({ task }) => task.id === id);
   }
 
   /** Records that this pass has assigned the task. What it does not need of its reservation stays kept until the next pass. */
@@ -129,7 +133,7 @@ export class Vacancies {
 
   /** Returns filters that refuse the nodes on which the task would take resources that are kept against it. */
   filtersFor(task: Task): readonly Filter[] {
-    return this.#filters(task, (host) => this.#against(host, task));
+    return this.#filters(task, (host) => this.#reservedAgainst(host, task));
   }
 
   /** Returns filters that refuse the nodes on which the task would take anything that is kept for another replica, even if it may. */
@@ -137,39 +141,47 @@ export class Vacancies {
     return this.#filters(task, (host) => this.#ofOthers(host, task));
   }
 
-  #filters(task: Task, keptOn: (host: LoadedNode) => readonly Vacancy[]): readonly Filter[] {
+  #filters(task: Task, reservedOn: (host: LoadedNode) => readonly Vacancy[]): readonly Filter[] {
     if (this.#keepers.isEmpty) return [];
     const needs = needsOf(task);
     if (isEmpty(needs)) return [];
     const accepts = (host: LoadedNode): boolean => {
-      if (this.#on(host).length === 0) return true;
-      const hasRoom = whileKept(host, keptOn(host), () => host.capacity.hasRoomFor(needs));
-      this.hasRefused ||= !hasRoom;
-      return hasRoom;
+      if (this.#vacanciesOn(host).length === 0) return true;
+      const hasCapacity = whileReserved(host, reservedOn(host), () =>
+        host.capacity.hasCapacityFor(needs),
+      );
+      this.hasRefused ||= !hasCapacity;
+      return hasCapacity;
     };
     const explain = (count: number, first: LoadedNode): string => {
-      const kept = keptOn(first).find((one) => !isEmpty(unusedOf(one)));
-      return `resources kept for the replacement of ${taskName(kept?.task ?? task)} on ${counted(count, 'node')}`;
+      const reserved = reservedOn(first).find((one) => !isEmpty(unusedOf(one)));
+      return `resources kept for the replacement of ${taskName(reserved?.task ?? task)} on ${counted(count, 'node')}`;
     };
-    return [{ isAboutRoom: true, accepts, explain }];
+    return [{ dependsOnCapacity: true, accepts, explain }];
   }
 
   /**
    * Runs a calculation while the host's capacity lacks what is kept against the waiting task.
    * @param calculate receives the tasks whose resources stay kept after they have stopped
    */
-  without<T>(host: LoadedNode, waiting: Task, calculate: (occupants: readonly Task[]) => T): T {
-    const kept = this.#against(host, waiting);
-    return whileKept(host, kept, () => calculate(kept.flatMap(({ occupant }) => occupant ?? [])));
+  withReservationsHeld<T>(
+    host: LoadedNode,
+    waiting: Task,
+    calculate: (occupants: readonly Task[]) => T,
+  ): T {
+    const reserved = this.#reservedAgainst(host, waiting);
+    return whileReserved(host, reserved, () =>
+      calculate(reserved.flatMap(({ occupant }) => occupant ?? [])),
+    );
   }
 
   /**
    * Returns what is kept against the waiting task. A replica also yields what its new spec does not need to others that are being
    * replaced, and to the services after which it starts. Otherwise, those that exchange resources would wait for each other forever.
    */
-  #against(host: LoadedNode, waiting: Task): readonly Vacancy[] {
+  #reservedAgainst(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     const priority = priorityOf(waiting.serviceLabels);
-    const isKeeper = this.#on(host).some(({ task }) => isSameReplica(task, waiting));
+    const isKeeper = this.#vacanciesOn(host).some(({ task }) => isSameReplica(task, waiting));
     const others = this.#ofOthers(host, waiting);
     const isContested = others.some((one) => this.#awaitsGrowth(one));
     return others.flatMap((one) => {
@@ -185,18 +197,18 @@ export class Vacancies {
 
   /** Reports whether an update has stopped the replica, which needs more than it had. It cannot move, so it gets freed capacity first. */
   #awaitsGrowth({ task, needs }: Vacancy): boolean {
-    const until = roomExpectedUntil(task);
-    if (!isWaiting(task) || until <= this.#now || isEmpty(beyond(loadOf(task).needs, needs)))
+    const until = capacityExpectedUntil(task);
+    if (!isWaiting(task) || until <= this.#now || isEmpty(excessOver(loadOf(task).needs, needs)))
       return false;
     this.endsAt = Math.min(this.endsAt, until);
     return true;
   }
 
   #ofOthers(host: LoadedNode, waiting: Task): readonly Vacancy[] {
-    return this.#on(host).filter(({ task }) => !isSameReplica(task, waiting));
+    return this.#vacanciesOn(host).filter(({ task }) => !isSameReplica(task, waiting));
   }
 
-  #on(host: LoadedNode): readonly Vacancy[] {
+  #vacanciesOn(host: LoadedNode): readonly Vacancy[] {
     const keepers = host.isReady ? this.#keepers.on(host.node.id) : undefined;
     return keepers ? entryIn(this.#byNode, host.node.id, () => this.#granted(host, keepers)) : [];
   }
@@ -216,8 +228,8 @@ export class Vacancies {
     const taken: Needs[] = [];
     for (const one of wanted) {
       const needs = unusedOf(reduced(one));
-      const until = roomExpectedUntil(one.task);
-      if (capacity.hasRoomFor(needs)) {
+      const until = capacityExpectedUntil(one.task);
+      if (capacity.hasCapacityFor(needs)) {
         capacity.take(needs);
         taken.push(needs);
         granted.push(one);
@@ -226,7 +238,7 @@ export class Vacancies {
         granted.push({ ...one, isOverdrawn: true });
       }
     }
-    for (const needs of taken) capacity.give(needs);
+    for (const needs of taken) capacity.release(needs);
     return granted;
   }
 
@@ -240,7 +252,8 @@ export class Vacancies {
       );
       const slot = slots.get(keeper.slot);
       const task = slot && currentIn(slot);
-      if (slot === undefined || task === undefined || keptNodeOf(task) !== nodeId) return undefined;
+      if (slot === undefined || task === undefined || reservedNodeOf(task) !== nodeId)
+        return undefined;
       const isBetweenTasks = isWanted(task.desired) && !holdsPlace(task);
       const until = isBetweenTasks
         ? Number.POSITIVE_INFINITY
@@ -249,7 +262,7 @@ export class Vacancies {
       this.endsAt = Math.min(this.endsAt, until);
       const old = reservationOf(service, task, this.#now);
       if (old === undefined || isEmpty(old.needs)) return undefined;
-      const against = keptAgainst(view, task, nodeId);
+      const against = highestBlockedPriority(view, task, nodeId);
       if (against === undefined) return undefined;
       // the node's capacity follows the log too, and still counts a task whose end is being committed
       const occupant = slot.tasks

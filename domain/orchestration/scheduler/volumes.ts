@@ -30,7 +30,7 @@ export class Volumes {
     const chosen: VolumeAttachment[] = [];
     for (const { Source = '', Target = '', ReadOnly = false } of clusterMounts(task)) {
       const user = { nodeId: node.id, isReadOnly: ReadOnly };
-      const found = this.#called(Source).find(
+      const found = this.#volumesNamed(Source).find(
         (volume) =>
           !chosen.some(({ id }) => id === volume.id) &&
           isUsable(volume, node) &&
@@ -45,7 +45,7 @@ export class Volumes {
   /** Explains why `choose` has refused a node. Causes that apply to all nodes come first. */
   refusal(task: Pick<Task, 'spec'>, node: Node): string {
     for (const { Source = '', ReadOnly = false } of clusterMounts(task)) {
-      const [volume, ...others] = this.#called(Source);
+      const [volume, ...others] = this.#volumesNamed(Source);
       if (volume === undefined) return `there is no volume ${Source}${this.#similar(Source)}`;
       const found = [volume, ...others];
       const user = { nodeId: node.id, isReadOnly: ReadOnly };
@@ -53,7 +53,7 @@ export class Volumes {
       if (found.some((one) => isUsable(one, node) && isFree(one))) continue;
       if (others.length > 0) return `no volume of ${Source} is free`;
       const inUse = isFree(volume) ? undefined : this.#usedBy(volume);
-      const why = closedBecause(this.#view, volume) ?? inUse ?? farFrom(node, volume);
+      const why = unavailabilityOf(this.#view, volume) ?? inUse ?? unreachableText(node, volume);
       return `volume ${volume.spec.Name} ${why}`;
     }
     return 'they need several volumes at once';
@@ -89,7 +89,7 @@ export class Volumes {
     return chosen;
   }
 
-  #called(source: string): readonly ClusterVolume[] {
+  #volumesNamed(source: string): readonly ClusterVolume[] {
     const [index, key] = source.startsWith('group:')
       ? (['group', source.slice('group:'.length)] as const)
       : (['name', source] as const);
@@ -122,13 +122,13 @@ function isUsable({ spec, info, isRemoved }: ClusterVolume, node: Node): boolean
 }
 
 /** Returns why the volume accepts no tasks on any node, or undefined if it does accept them. */
-function closedBecause(view: View, volume: ClusterVolume): string | undefined {
+function unavailabilityOf(view: View, volume: ClusterVolume): string | undefined {
   const { spec, info, isRemoved } = volume;
   if (info === undefined || isRemoved === true) return volumeWait(view, volume);
   return spec.Availability === 'active' ? undefined : `has availability ${spec.Availability}`;
 }
 
-function farFrom({ id, description }: Node, { spec: { Driver } }: ClusterVolume): string {
+function unreachableText({ id, description }: Node, { spec: { Driver } }: ClusterVolume): string {
   const name = description?.hostname ?? id;
   return csiPluginOf(description?.csi, Driver.Name) === undefined
     ? `needs the plugin ${Driver.Name}, which node ${name} does not have`

@@ -14,7 +14,11 @@ export interface WaitingGroup {
   /** Those of `ids` that no longer wait; taken out by the next pass. */
   readonly left: Set<string>;
   /** Set while no node accepts them: the reason, the scheduler's `#capacityVersion` at that time, and when the reason expires (ms). */
-  stuck?: { readonly err: string; readonly room: number; readonly until?: number | undefined };
+  stuck?: {
+    readonly err: string;
+    readonly capacityVersion: number;
+    readonly until?: number | undefined;
+  };
 }
 
 export const groupKey = (task: Task): string => `${task.serviceId}/${task.specVersion}`;

@@ -2,7 +2,7 @@ import { entryIn } from '../../common/maps.ts';
 import type { Task } from '../../model/objects.ts';
 import { isAssigned } from '../../model/task-phase.ts';
 import type { Applied } from '../../store/changes.ts';
-import { keptTasksOf, taskOrKept } from '../../store/evidence.ts';
+import { evidenceTasksOf, taskOrEvidence } from '../../store/evidence.ts';
 import type { View } from '../../store/view.ts';
 import { hasEndedOnNode } from './ended.ts';
 
@@ -16,14 +16,14 @@ export function assignmentOf(view: View, nodeId: string, taskId: string): Task |
  * Returns a failed task that is kept for its log ("evidence"), so that the node does not remove its container. Returns undefined for
  * a rejected task, which has no container.
  */
-export function keptAssignmentOf(view: View, nodeId: string, taskId: string): Task | undefined {
-  const task = taskOrKept(view, taskId);
+export function evidenceAssignmentOf(view: View, nodeId: string, taskId: string): Task | undefined {
+  const task = taskOrEvidence(view, taskId);
   return task?.isEvidence && task.nodeId === nodeId && hasEndedOnNode(task) ? task : undefined;
 }
 
 /** Returns the IDs of all tasks that are assigned to the node. The leader sends this full set when a session begins. */
 export const assignmentsOf = (view: View, nodeId: string): readonly string[] =>
-  [...view.tasksOfNode(nodeId), ...keptTasksOf(view, view.where('evidence', 'node', nodeId))]
+  [...view.tasksOfNode(nodeId), ...evidenceTasksOf(view, view.where('evidence', 'node', nodeId))]
     .filter(isAssigned)
     .map(({ id }) => id);
 
@@ -38,14 +38,14 @@ export function assignmentChanges(
     if (change.kind !== 'task') continue;
     const { before, after } = change;
     const task = isAssigned(after) ? after : isAssigned(before) ? before : undefined;
-    if (task === undefined || !isNews(before, after)) continue;
+    if (task === undefined || !affectsAssignment(before, after)) continue;
     entryIn(nodes, task.nodeId, () => []).push(task.id);
   }
   return nodes;
 }
 
 /** Reports whether the node needs this change: the task was assigned or unassigned, or its desired state changed before it ended. */
-function isNews(before: Task | undefined, after: Task | undefined): boolean {
+function affectsAssignment(before: Task | undefined, after: Task | undefined): boolean {
   if (!isAssigned(before) || !isAssigned(after)) return true;
   return before.desired !== after.desired && !hasEndedOnNode(after);
 }

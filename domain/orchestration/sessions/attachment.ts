@@ -3,10 +3,10 @@ import { limits } from '../../common/limits.ts';
 import { type AddressRange, addressRanges } from '../../model/network.ts';
 import type { Network } from '../../model/objects.ts';
 import {
-  type AttachAsk,
+  type AttachRequest,
   attachmentRuntime,
   isAttachment,
-  attachableCalled,
+  requireAttachableNetwork,
 } from '../network/attachable.ts';
 import { ipv4Of, ipv6Of } from '../network/dual-stack.ts';
 import { ipv4Block, ipv4Number, isIn } from '../../common/ipv4.ts';
@@ -43,7 +43,7 @@ function checkAddress(network: Network, address: string): void {
     const block = ipv4Block(range);
     return block !== undefined && number !== undefined && isIn(block, number);
   };
-  const flaws = [
+  const errors = [
     ...(number === undefined && !address.includes(':') ? [`invalid IPv4 address: ${address}`] : []),
     ...(subnets.some(isWithin)
       ? []
@@ -52,8 +52,8 @@ function checkAddress(network: Network, address: string): void {
       ? [`the IP address ${address} is the gateway's`]
       : []),
   ];
-  if (flaws.length === 0) return;
-  const lines = flaws.length === 1 ? flaws : flaws.map((flaw) => `* ${flaw}`);
+  if (errors.length === 0) return;
+  const lines = errors.length === 1 ? errors : errors.map((error) => `* ${error}`);
   throw daemonFault(
     'InvalidArgument',
     [`invalid config for network ${network.spec.Name}: invalid endpoint settings:`, ...lines].join(
@@ -70,13 +70,13 @@ export function attachmentFor(
   view: View,
   { now, newId }: Pick<Context, 'now' | 'newId'>,
   nodeId: string,
-  { networks, names, addresses = [] }: AttachAsk,
+  { networks, names, addresses = [] }: AttachRequest,
 ): { readonly changes: readonly Change[]; readonly result: string } {
-  const wanted = networks.map((word, i) => {
-    const network = attachableCalled(view, word);
+  const wanted = networks.map((nameOrId, i) => {
+    const network = requireAttachableNetwork(view, nameOrId);
     // On a network without address ranges of the swarm, the engine validates and assigns the address.
-    const isOurs = addressRanges(network).length > 0;
-    const Address = isOurs ? addressFor(network, addresses[i] ?? '') : '';
+    const isAllocatedBySwarm = addressRanges(network).length > 0;
+    const Address = isAllocatedBySwarm ? addressFor(network, addresses[i] ?? '') : '';
     return { Target: network.id, Aliases: names, ...(Address !== '' && { Address }) };
   });
   let count = 0;

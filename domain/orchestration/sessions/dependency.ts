@@ -12,7 +12,7 @@ import { nodeVolumeOf } from './node-volume.ts';
 import { type SecretRequest, secretRequestOf } from './secret-request.ts';
 
 /** A node's request for a dependency of one of its tasks: a secret, a config, a local network, a volume, or bus credentials. */
-export interface DependencyAsk {
+export interface DependencyRequest {
   readonly taskId: string;
   readonly kind: DependencyKind | 'network' | 'volume' | 'client';
   readonly id: string;
@@ -33,7 +33,7 @@ export interface ClientTask {
   readonly clientTaskId: string;
 }
 
-export interface DependencyAnswer {
+export interface DependencyResponse {
   /** The content of a secret or config, base64, or the spec of a network, a `NodeVolume` or a `TaskGrant`, as JSON. */
   readonly data: string;
   /** Whether the data is a template, which the node expands for the task. */
@@ -54,13 +54,13 @@ export interface DrivenSecret {
 export function dependencyFor(
   view: View,
   nodeId: string,
-  { taskId, kind, id }: DependencyAsk,
-): DependencyAnswer | DrivenSecret | ClientTask {
+  { taskId, kind, id }: DependencyRequest,
+): DependencyResponse | DrivenSecret | ClientTask {
   const task = assignmentOf(view, nodeId, taskId);
   const isAlive = task !== undefined && !isTerminal(task.status.state);
-  const answer = isAlive ? answerOf(view, task, kind, id) : undefined;
-  if (answer === undefined) throw new Fault('NotFound', `${kind} ${id} not found`);
-  return answer;
+  const response = isAlive ? resolveDependency(view, task, kind, id) : undefined;
+  if (response === undefined) throw new Fault('NotFound', `${kind} ${id} not found`);
+  return response;
 }
 
 /** Returns the spec from which a node creates a network. A plugin's network gets the options and subnets allocated for it. */
@@ -81,12 +81,12 @@ const specForNode = ({ spec, plugin }: Network): NetworkSpec =>
         },
       };
 
-function answerOf(
+function resolveDependency(
   view: View,
   task: Task,
-  kind: DependencyAsk['kind'],
+  kind: DependencyRequest['kind'],
   id: string,
-): DependencyAnswer | DrivenSecret | ClientTask | undefined {
+): DependencyResponse | DrivenSecret | ClientTask | undefined {
   const { spec } = task;
   if (kind === 'client') return clientOf(view, task.id) && { clientTaskId: task.id };
   if (kind === 'network') {

@@ -10,13 +10,13 @@ const bucket = {
 };
 
 /** One node's allowance for description changes. */
-interface Purse {
+interface Allowance {
   readonly bytes: TokenBucket;
   /** The newest delayed description. */
   waiting?: NodeDescription;
 }
 
-interface Taken {
+interface PacedDescription {
   readonly description: NodeDescription;
   /** Whether this is the node's first delayed description. */
   readonly held: boolean;
@@ -31,57 +31,59 @@ const costOf = (bytes: number): number => Math.max(limits.descriptionChangeBytes
  * go back.
  */
 export class DescriptionPace {
-  readonly #purses = new Map<string, Purse>();
+  readonly #allowances = new Map<string, Allowance>();
 
   /** Returns the description to commit: `reported`, or the stored one (`known`) if the change must wait. */
   take(
     nodeId: string,
-    said: NodeDescription,
+    reported: NodeDescription,
     known: NodeDescription | undefined,
     now: number,
-  ): Taken {
-    const isChange = known !== undefined && !sameJson(said, known);
-    if (isChange && !this.pay(nodeId, lengthOf(said), now))
-      return this.hold(nodeId, said, known, now);
-    return this.#taken(nodeId, said);
+  ): PacedDescription {
+    const isChange = known !== undefined && !sameJson(reported, known);
+    if (isChange && !this.pay(nodeId, lengthOf(reported), now))
+      return this.hold(nodeId, reported, known, now);
+    return this.#accept(nodeId, reported);
   }
 
   /** Delays a changed description, whatever the node's allowance is, and returns the one to commit meanwhile. */
   hold(
     nodeId: string,
-    said: NodeDescription,
+    reported: NodeDescription,
     known: NodeDescription | undefined,
     now: number,
-  ): Taken {
-    if (known === undefined || sameJson(said, known)) return this.#taken(nodeId, said);
-    const purse = this.#purse(nodeId, now);
-    const held = purse.waiting === undefined;
-    purse.waiting = said;
+  ): PacedDescription {
+    if (known === undefined || sameJson(reported, known)) return this.#accept(nodeId, reported);
+    const allowance = this.#allowanceOf(nodeId, now);
+    const held = allowance.waiting === undefined;
+    allowance.waiting = reported;
     return { description: known, held };
   }
 
-  #taken(nodeId: string, description: NodeDescription): Taken {
-    delete this.#purses.get(nodeId)?.waiting;
+  #accept(nodeId: string, description: NodeDescription): PacedDescription {
+    delete this.#allowances.get(nodeId)?.waiting;
     return { description, held: false };
   }
 
   /** Takes bytes for another change; returns false if there are not enough. */
   pay(nodeId: string, bytes: number, now: number): boolean {
-    return this.#purse(nodeId, now).bytes.take(costOf(bytes), now);
+    return this.#allowanceOf(nodeId, now).bytes.take(costOf(bytes), now);
   }
 
   /** Returns the delayed description if it may be committed now. */
   due(nodeId: string, now: number): NodeDescription | undefined {
-    const purse = this.#purses.get(nodeId);
-    if (purse?.waiting === undefined) return undefined;
-    return purse.bytes.has(costOf(lengthOf(purse.waiting)), now) ? purse.waiting : undefined;
+    const allowance = this.#allowances.get(nodeId);
+    if (allowance?.waiting === undefined) return undefined;
+    return allowance.bytes.has(costOf(lengthOf(allowance.waiting)), now)
+      ? allowance.waiting
+      : undefined;
   }
 
   forget(nodeId: string): void {
-    this.#purses.delete(nodeId);
+    this.#allowances.delete(nodeId);
   }
 
-  #purse(nodeId: string, now: number): Purse {
-    return entryIn(this.#purses, nodeId, () => ({ bytes: new TokenBucket(bucket, now) }));
+  #allowanceOf(nodeId: string, now: number): Allowance {
+    return entryIn(this.#allowances, nodeId, () => ({ bytes: new TokenBucket(bucket, now) }));
   }
 }

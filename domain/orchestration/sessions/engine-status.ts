@@ -4,11 +4,11 @@ import type { Node, NodeDescription } from '../../model/objects.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 import { isBarred } from './flood.ts';
-import { absentFields, backFields, news, nodeReady } from './node-status.ts';
+import { absentFields, readyAgainFields, descriptionFields, nodeReady } from './node-status.ts';
 import { withOutage } from './outages.ts';
 
 /** An agent's report that its Docker Engine does not respond. */
-export interface EngineTrouble {
+export interface EngineProblem {
   readonly error: string;
   /** How long its containers are assumed to run without it, ms. */
   readonly graceMs: number;
@@ -19,16 +19,19 @@ export function nodeHello(
   view: View,
   nodeId: string,
   description: NodeDescription,
-  trouble: EngineTrouble | undefined,
+  problem: EngineProblem | undefined,
   now: number,
 ): readonly Change[] {
   const node = view.node(nodeId);
   // A blocked node may have sent this hello before its connection was closed.
   if (node !== undefined && isBarred(node, now))
     throw new Fault('ResourceExhausted', `this node ${node.status.message}`);
-  if (node === undefined || trouble === undefined) return nodeReady(view, nodeId, description, now);
+  if (node === undefined || problem === undefined) return nodeReady(view, nodeId, description, now);
   const isKnown = node.engineAwaySince !== undefined;
-  const fields = { ...news(node, description), ...(!isKnown && awayFields(node, trouble, now)) };
+  const fields = {
+    ...descriptionFields(node, description),
+    ...(!isKnown && engineDownFields(node, problem, now)),
+  };
   return Object.keys(fields).length === 0 ? [] : [patchNode(nodeId, fields)];
 }
 
@@ -37,21 +40,22 @@ export function nodeHello(
  * has for a grace period, because containers can run without their engine. It is ready again as soon as the engine responds. A node
  * that is down for another reason needs a hello.
  */
-export function engineHeard(
+export function engineStatusChanges(
   view: View,
   nodeId: string,
-  trouble: EngineTrouble | undefined,
+  problem: EngineProblem | undefined,
   now: number,
 ): readonly Change[] {
   const node = view.node(nodeId);
-  if (node === undefined || !isNews(node, trouble)) return [];
-  const fields = trouble === undefined ? backFields(node, now) : awayFields(node, trouble, now);
+  if (node === undefined || !isEngineStatusChange(node, problem)) return [];
+  const fields =
+    problem === undefined ? readyAgainFields(node, now) : engineDownFields(node, problem, now);
   return [patchNode(nodeId, fields)];
 }
 
 /** Reports whether the engine state in a heartbeat differs from the stored one, and so needs a commit. */
-export const isNews = (node: Node, trouble: EngineTrouble | undefined): boolean =>
-  trouble === undefined
+export const isEngineStatusChange = (node: Node, problem: EngineProblem | undefined): boolean =>
+  problem === undefined
     ? node.engineAwaySince !== undefined
     : node.engineAwaySince === undefined && node.status.state === 'ready';
 
@@ -59,7 +63,7 @@ export const isNews = (node: Node, trouble: EngineTrouble | undefined): boolean 
  * Returns the fields that mark a node as down because its engine does not respond. The grace period counts from when the node went
  * down, and does not revive tasks that are already lost.
  */
-function awayFields(node: Node, { error, graceMs }: EngineTrouble, now: number) {
+function engineDownFields(node: Node, { error, graceMs }: EngineProblem, now: number) {
   const wasDown = node.status.state === 'down';
   const before = absenceOf(node) ?? { since: now, until: now };
   const until = Math.max(before.until, before.since + graceMs);

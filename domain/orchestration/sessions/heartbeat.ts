@@ -17,7 +17,7 @@ const missedMax = 3;
 /** Largest factor by which the interval grows in a large cluster, so that a node sends at least one heartbeat per configured period. */
 const factorMax = 4;
 /** Hysteresis: the interval shrinks only when the rate would stay below this fraction of the limit. */
-const roomToQuicken = 0.8;
+const speedUpThreshold = 0.8;
 
 /**
  * Returns the heartbeat interval and timeouts for a cluster. Nodes send five heartbeats per configured period. If the leader would
@@ -42,13 +42,13 @@ export function heartbeatPeriodOf(
   const everyMs = shortestMs * factor;
   const silenceMs = everyMs * missedMax;
   const graceMs = Math.max(silenceMs, shortestMs * missedMax * 2);
-  const isAsBefore = before?.everyMs === everyMs && before.graceMs === graceMs;
-  return isAsBefore ? before : { everyMs, silenceMs, graceMs };
+  const isUnchanged = before?.everyMs === everyMs && before.graceMs === graceMs;
+  return isUnchanged ? before : { everyMs, silenceMs, graceMs };
 }
 
 /** Returns how many nodes may send heartbeats at this interval. The limit is lower if the interval would shrink to it. */
 const nodesMax = (everyMs: number, isQuicker: boolean): number =>
-  (limits.heartbeatsPerSMax * everyMs * (isQuicker ? roomToQuicken : 1)) / 1_000;
+  (limits.heartbeatsPerSMax * everyMs * (isQuicker ? speedUpThreshold : 1)) / 1_000;
 
 /** How long a node collects statuses for one report, ms. */
 export interface ReportPace {
@@ -60,6 +60,6 @@ export interface ReportPace {
 /** Returns how long a node batches status reports. They slow down with heartbeats that are rarer than usual, as in large clusters. */
 export function reportPaceOf(heartbeatMs: number): ReportPace {
   const usualMs = periodNsDefault / 1e6 / heartbeatsPerPeriod;
-  const beyond = Math.min(factorMax, Math.max(1, heartbeatMs / usualMs)) - 1;
-  return { stepMs: 250 + 500 * beyond, resultMs: 50 * beyond };
+  const extraFactor = Math.min(factorMax, Math.max(1, heartbeatMs / usualMs)) - 1;
+  return { stepMs: 250 + 500 * extraFactor, resultMs: 50 * extraFactor };
 }

@@ -10,9 +10,9 @@ import type { Node } from '../../model/objects.ts';
  * the node has used another one.
  */
 export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'description'>) {
-  const told = description?.tls?.publicKey;
-  if (keys !== undefined || told === undefined) return keys ?? [];
-  return [{ key: told, seenAt: 0, isTold: true }] satisfies readonly IssuedKey[];
+  const reportedKey = description?.tls?.publicKey;
+  if (keys !== undefined || reportedKey === undefined) return keys ?? [];
+  return [{ key: reportedKey, seenAt: 0, isTold: true }] satisfies readonly IssuedKey[];
 }
 
 /** Reports whether no key was recorded when it was issued. At most one that the node reported to an earlier version is known. */
@@ -20,7 +20,7 @@ export const isKeyUnknown = (node: Pick<Node, 'keys' | 'description'>): boolean 
   issuedKeys(node).every(({ isTold }) => isTold === true);
 
 /** Returns the node fields that preserve a key reported to an earlier version, before a hello replaces the description with it. */
-export const keptKeys = (node: Pick<Node, 'keys' | 'description'>) => {
+export const preservedKeyFields = (node: Pick<Node, 'keys' | 'description'>) => {
   const keys = issuedKeys(node);
   return node.keys === undefined && keys.length > 0 ? { keys } : {};
 };
@@ -33,29 +33,36 @@ export const keptKeys = (node: Pick<Node, 'keys' | 'description'>) => {
  */
 export function keysAfterRenewal(
   node: Node,
-  asked: string,
-  held: string | undefined,
+  requestedKey: string,
+  provenKey: string | undefined,
   now: number,
 ): readonly IssuedKey[] | undefined {
   const known = issuedKeys(node);
-  refuseSpent(node, asked, held);
-  const current = held === undefined || held === asked ? [asked] : [held, asked];
+  refuseSpent(node, requestedKey, provenKey);
+  const current =
+    provenKey === undefined || provenKey === requestedKey
+      ? [requestedKey]
+      : [provenKey, requestedKey];
   const isRecent = ({ seenAt }: IssuedKey, ms: number): boolean => now - seenAt < ms;
   const last = known.slice(-current.length);
   const isSame =
     last.length === current.length &&
-    last.every((one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyKeptMs / 2));
+    last.every(
+      (one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyRetentionMs / 2),
+    );
   if (isSame) return undefined;
   const former = known.filter(
     (one) =>
-      !current.includes(one.key) && one.isTold !== true && isRecent(one, limits.issuedKeyKeptMs),
+      !current.includes(one.key) &&
+      one.isTold !== true &&
+      isRecent(one, limits.issuedKeyRetentionMs),
   );
   if (former.length + current.length > limits.issuedKeysMax)
     throw new Fault(
       'Unavailable',
-      `node ${node.id} requested ${former.length} keys within ${limits.issuedKeyKeptMs / 1_000} s; it gets the next one after that time`,
+      `node ${node.id} requested ${former.length} keys within ${limits.issuedKeyRetentionMs / 1_000} s; it gets the next one after that time`,
     );
-  return [...former, ...current.map((key) => noted(known, key, now))];
+  return [...former, ...current.map((key) => refreshedKey(known, key, now))];
 }
 
 /**
@@ -63,26 +70,26 @@ export function keysAfterRenewal(
  * invalid. `provenKey` can be used again only for the same request, in case the response was lost; the result is undefined then.
  * Throws a `Fault` for an unknown or used key.
  */
-export function keysAfterReturn(
+export function keysAfterRejoin(
   node: Node,
-  asked: string,
-  held: string,
+  requestedKey: string,
+  provenKey: string,
   now: number,
 ): readonly IssuedKey[] | undefined {
-  const known = issuedKeys(node).find(({ key }) => key === held);
+  const known = issuedKeys(node).find(({ key }) => key === provenKey);
   if (known === undefined) throw unknownKey();
-  if (known.spentOn === asked) return undefined;
-  refuseSpent(node, asked, held);
-  if (held === asked)
+  if (known.spentOn === requestedKey) return undefined;
+  refuseSpent(node, requestedKey, provenKey);
+  if (provenKey === requestedKey)
     throw new Fault('InvalidArgument', 'CSR: the key must differ from the previous one');
   return [
-    { key: held, seenAt: now, spentOn: asked },
-    { key: asked, seenAt: now },
+    { key: provenKey, seenAt: now, spentOn: requestedKey },
+    { key: requestedKey, seenAt: now },
   ];
 }
 
 /** Checks a request that a node repeats after a lost response. Throws if the node has used a newer key since. */
-export function refuseFormer(node: Node, key: string): void {
+export function refuseSupersededKey(node: Node, key: string): void {
   const keys = issuedKeys(node);
   if (keys.length === 0) return;
   if (keys.some((one) => one.key === key && one.spentOn === undefined)) return;
@@ -96,9 +103,10 @@ export const unknownKey = (): Fault =>
   );
 
 /** Throws if the request reuses a key with which the node has already rejoined. */
-function refuseSpent(node: Node, asked: string, held: string | undefined): void {
+function refuseSpent(node: Node, requestedKey: string, provenKey: string | undefined): void {
   const isSpent = ({ key, spentOn }: IssuedKey): boolean =>
-    spentOn !== undefined && ((key === held && spentOn !== asked) || key === asked);
+    spentOn !== undefined &&
+    ((key === provenKey && spentOn !== requestedKey) || key === requestedKey);
   if (issuedKeys(node).some(isSpent))
     throw new Fault(
       'PermissionDenied',
@@ -107,7 +115,7 @@ function refuseSpent(node: Node, asked: string, held: string | undefined): void 
 }
 
 /** Returns the key's entry with a new timestamp. A key that was used to rejoin stays marked as used. */
-function noted(known: readonly IssuedKey[], key: string, now: number): IssuedKey {
+function refreshedKey(known: readonly IssuedKey[], key: string, now: number): IssuedKey {
   const spentOn = known.find((one) => one.key === key)?.spentOn;
   return { key, seenAt: now, ...(spentOn !== undefined && { spentOn }) };
 }

@@ -14,18 +14,18 @@ import type { View } from '../../store/view.ts';
  */
 export function withNamesakes(view: View, changes: readonly Change[]): readonly Change[] {
   if (!changes.some(({ kind }) => kind === 'node')) return changes;
-  const names = new Names(view);
+  const names = new NameOwners(view);
   for (const change of changes) {
     const node = change.kind === 'node' && 'id' in change ? view.node(change.id) : undefined;
     if (node === undefined) continue;
     if (change.op === 'delete') names.leave(node);
     if (change.op !== 'patch' || change.kind !== 'node') continue;
     const { description, status = node.status } = change.fields;
-    if (description !== undefined) names.say(node, { ...node, description, status });
+    if (description !== undefined) names.applyDescription(node, { ...node, description, status });
   }
-  const noted = names.changes();
+  const ownershipChanges = names.changes();
   // first, so that no prefix of a plan gives a node the name of another
-  return noted.length === 0 ? changes : [...noted, ...changes];
+  return ownershipChanges.length === 0 ? changes : [...ownershipChanges, ...changes];
 }
 
 /** Explains why constraints do not match a node by the names that it reports. */
@@ -34,11 +34,11 @@ export const namesakeReasons = (view: View, node: Node): readonly Reason[] =>
     kind: 'name-taken',
     name,
     value: nodeNameOf(node, name),
-    holder: new Names(view).holder(node, name)?.id,
+    holder: new NameOwners(view).holder(node, name)?.id,
   }));
 
 /** Tracks which node owns each name, including changes that are not committed yet. */
-class Names {
+class NameOwners {
   readonly #view: View;
   readonly #borrowed = new Map<string, ReadonlySet<NodeName>>();
 
@@ -47,16 +47,16 @@ class Names {
   }
 
   /** Applies a new description of a node. */
-  say(before: Node, after: Node): void {
+  applyDescription(before: Node, after: Node): void {
     for (const name of nodeNames) {
       const isSame = nodeNameOf(before, name) === nodeNameOf(after, name);
       if (!isSame) this.#passOn(before, name);
       const holder = this.holder(after, name);
       // An earlier version may have let both nodes own the name. The older node keeps it.
-      const isFirst = isSame && this.#has(before, name) && isOlder(before, holder ?? before);
+      const isFirst = isSame && this.#owns(before, name) && isOlder(before, holder ?? before);
       const isFree = holder !== undefined && before.description === undefined && isGone(holder);
-      this.#note(after, name, holder === undefined || isFirst || isFree);
-      if (isFree) this.#note(holder, name, false);
+      this.#setOwns(after, name, holder === undefined || isFirst || isFree);
+      if (isFree) this.#setOwns(holder, name, false);
     }
   }
   leave(node: Node): void {
@@ -65,16 +65,16 @@ class Names {
 
   /** Passes the node's name to the oldest other node with it. */
   #passOn(node: Node, name: NodeName): void {
-    if (!this.#has(node, name)) return;
+    if (!this.#owns(node, name)) return;
     const [heir] = [...this.#namesakes(node, name)].toSorted(
       (a, b) => a.meta.createdAt - b.meta.createdAt,
     );
-    if (heir !== undefined) this.#note(heir, name, true);
+    if (heir !== undefined) this.#setOwns(heir, name, true);
   }
 
   /** Returns the other node that owns this node's name, if there is one. */
   holder(node: Node, name: NodeName): Node | undefined {
-    for (const other of this.#namesakes(node, name)) if (this.#has(other, name)) return other;
+    for (const other of this.#namesakes(node, name)) if (this.#owns(other, name)) return other;
     return undefined;
   }
 
@@ -95,12 +95,12 @@ class Names {
     for (const other of this.#view.where('node', 'name', key))
       if (other.id !== node.id) yield other;
   }
-  #has(node: Node, name: NodeName): boolean {
+  #owns(node: Node, name: NodeName): boolean {
     return !(this.#borrowed.get(node.id) ?? new Set(node.borrowed)).has(name);
   }
-  #note(node: Node, name: NodeName, has: boolean): void {
+  #setOwns(node: Node, name: NodeName, owns: boolean): void {
     const next = new Set(this.#borrowed.get(node.id) ?? node.borrowed);
-    if (has) next.delete(name);
+    if (owns) next.delete(name);
     else next.add(name);
     this.#borrowed.set(node.id, next);
   }

@@ -9,9 +9,9 @@ import { compact } from '../../common/compact.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 import { isTerminal } from '../../common/task-state.ts';
-import { keptKeys } from './issued-keys.ts';
+import { preservedKeyFields } from './issued-keys.ts';
 import { absenceOf, isGivenUp } from '../../model/node-state.ts';
-import { heldUntil, restMs, withOutage } from './outages.ts';
+import { heldUntil, flapCooldownMs, withOutage } from './outages.ts';
 
 // The changes to a stored node when it connects, stops, or misses heartbeats. A "hello" is the message that opens an agent's session.
 // A node that is down keeps its tasks until `heldUntil`; after that it is "given up", and its tasks may be replaced.
@@ -25,10 +25,15 @@ export function nodeReady(
 ): readonly Change[] {
   const node = view.node(nodeId);
   if (node === undefined) throw new Fault('NotFound', `node ${nodeId} not found`);
-  const at = moved(node, description);
+  const withAddress = withReportedAddress(node, description);
   if (node.status.state !== 'ready')
-    return [patchNode(nodeId, { ...news(node, description), ...backFields(at, now) })];
-  return describedAt(node, description, heardFields(node, now));
+    return [
+      patchNode(nodeId, {
+        ...descriptionFields(node, description),
+        ...readyAgainFields(withAddress, now),
+      }),
+    ];
+  return descriptionChanges(node, description, heardFields(node, now));
 }
 
 /** Returns the fields that clear `isUnheard`, the mark that a new leader sets until the node has contacted it. */
@@ -36,18 +41,18 @@ const heardFields = ({ isUnheard }: Node, now: number): object =>
   isUnheard ? { isUnheard: undefined, heardAt: now } : {};
 
 /** Returns the fields that store a description, or none if it is unchanged. It is large, and goes to the disks of all managers. */
-export const news = (node: Node, description: NodeDescription) =>
-  sameJson(node.description, description) ? {} : { ...keptKeys(node), description };
+export const descriptionFields = (node: Node, description: NodeDescription) =>
+  sameJson(node.description, description) ? {} : { ...preservedKeyFields(node), description };
 
-function describedAt(
+function descriptionChanges(
   node: Node,
   description: NodeDescription,
   more: object = {},
 ): readonly Change[] {
-  const at = moved(node, description);
+  const withAddress = withReportedAddress(node, description);
   const fields = {
-    ...news(node, description),
-    ...(at !== node && { status: at.status }),
+    ...descriptionFields(node, description),
+    ...(withAddress !== node && { status: withAddress.status }),
     ...(node.stoppedAt !== undefined && { stoppedAt: undefined }),
     ...more,
   };
@@ -61,11 +66,11 @@ export function nodeDescribed(
   description: NodeDescription,
 ): readonly Change[] {
   const node = view.node(nodeId);
-  return node === undefined ? [] : describedAt(node, description);
+  return node === undefined ? [] : descriptionChanges(node, description);
 }
 
 /** Returns the node with its reported address, if that is new and valid. Constraints and the API use this address. */
-function moved(node: Node, { addr }: NodeDescription): Node {
+function withReportedAddress(node: Node, { addr }: NodeDescription): Node {
   const { status } = node;
   return addr === undefined || addr === status.addr || parseAddress(addr) === undefined
     ? node
@@ -73,13 +78,15 @@ function moved(node: Node, { addr }: NodeDescription): Node {
 }
 
 /** Returns the fields that make a node ready again after it was down. A flapping node also gets a cooldown (`restUntil`). */
-export function backFields(node: Node, now: number) {
-  const rest = restMs(node.outages ?? [], now);
+export function readyAgainFields(node: Node, now: number) {
+  const cooldownMs = flapCooldownMs(node.outages ?? [], now);
   const message =
-    rest > 0 ? `node is flapping: new tasks prefer other nodes for ${rest / 1_000} s` : '';
+    cooldownMs > 0
+      ? `node is flapping: new tasks prefer other nodes for ${cooldownMs / 1_000} s`
+      : '';
   const status: Node['status'] = { ...node.status, state: 'ready', message };
-  const restUntil = rest > 0 ? now + rest : undefined;
-  const over = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
+  const restUntil = cooldownMs > 0 ? now + cooldownMs : undefined;
+  const cleared = { heldUntil: undefined, engineAwaySince: undefined, barredUntil: undefined };
   const { reason } = absenceOf(node) ?? {};
   const mayHaveRebooted = isGivenUp(node) || reason === 'silent' || reason === 'mass-failure';
   const backAt = mayHaveRebooted ? now : undefined;
@@ -88,7 +95,7 @@ export function backFields(node: Node, now: number) {
     restUntil,
     backAt,
     ...heardFields(node, now),
-    ...over,
+    ...cleared,
     absence: undefined,
     stoppedAt: undefined,
     refusedAt: undefined,
@@ -122,7 +129,7 @@ export function nodesSilent(
   const nodes = nodeIds
     .map((id) => view.node(id))
     .filter((node): node is Node => node !== undefined && !isLost(node));
-  const held = (node: Node, reason: Absence['reason'], until: number | undefined) => {
+  const holdFields = (node: Node, reason: Absence['reason'], until: number | undefined) => {
     const before = absenceOf(node);
     // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
     const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
@@ -139,8 +146,8 @@ export function nodesSilent(
     else
       stopped.push(
         patchNode(node.id, {
-          ...down(node, stoppedMessage),
-          ...held(node, 'daemon-stopped', until),
+          ...downFields(node, stoppedMessage),
+          ...holdFields(node, 'daemon-stopped', until),
         }),
       );
   }
@@ -148,13 +155,16 @@ export function nodesSilent(
   const silent = new Map(
     lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
   );
-  const turns = heldUntil(view.list('node'), silent, now, isSilent);
+  const evictionTimes = heldUntil(view.list('node'), silent, now, isSilent);
   const failed = lost.map((node, i) => {
-    const turn = turns[i];
-    const outage: Outage = { at: now, ...(turn !== undefined && { givenUpAt: turn }) };
+    const evictionTime = evictionTimes[i];
+    const outage: Outage = {
+      at: now,
+      ...(evictionTime !== undefined && { givenUpAt: evictionTime }),
+    };
     return patchNode(node.id, {
-      ...down(node),
-      ...held(node, (turn ?? now) > now ? 'mass-failure' : 'silent', turn),
+      ...downFields(node),
+      ...holdFields(node, (evictionTime ?? now) > now ? 'mass-failure' : 'silent', evictionTime),
       outages: withOutage(node.outages ?? [], outage),
     });
   });
@@ -175,7 +185,7 @@ export function nodeLeft(view: View, nodeId: string): readonly Change[] {
   const node = view.node(nodeId);
   if (node === undefined) return [];
   if (isLost(node) && absenceOf(node) === undefined) return [];
-  return [patchNode(nodeId, { ...down(node), heldUntil: undefined, absence: undefined })];
+  return [patchNode(nodeId, { ...downFields(node), heldUntil: undefined, absence: undefined })];
 }
 
 /** Ends the grace periods of all tasks of a node that is down. */
@@ -185,14 +195,14 @@ export function nodeGivenUp(node: Node): Change {
 }
 
 /** Ends the flap cooldown. */
-export const nodeRested = ({ id, status }: Node): Change =>
+export const endFlapCooldown = ({ id, status }: Node): Change =>
   patchNode(id, { restUntil: undefined, status: { ...status, message: '' } });
 
 /**
  * Returns the fields that mark a node as down.
  * @param message defaults to Swarm's text, whatever the reason is
  */
-export const down = ({ status }: Node, message = 'heartbeat failure') => ({
+export const downFields = ({ status }: Node, message = 'heartbeat failure') => ({
   status: { ...status, state: 'down' as const, message },
   restUntil: undefined,
   engineAwaySince: undefined,

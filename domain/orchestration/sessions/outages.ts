@@ -7,10 +7,10 @@ import type { Outage } from '../../model/outage.ts';
 /** Outages within this time count towards the flap cooldown, ms. */
 const flapWindowMs = 10 * 60_000;
 /** The most outages that are recorded for one node. */
-const outagesKept = 10;
+const outagesMax = 10;
 /** After more outages than this, the scheduler avoids a returning node for a cooldown, which doubles each time. */
 const outagesTolerated = 2;
-const rest = { firstMs: 15_000, maxMs: 240_000 } as const;
+const cooldownBackoff = { firstMs: 15_000, maxMs: 240_000 } as const;
 
 /** Nodes that fail within this time of each other count as one mass failure, ms. */
 const massWindowMs = 60_000;
@@ -19,12 +19,12 @@ const massNodesMin = 2;
 const takeOverMs = 10_000;
 
 export const withOutage = (outages: readonly Outage[], last: Outage): readonly Outage[] =>
-  [...outages.filter(({ at }) => at > last.at - flapWindowMs), last].slice(-outagesKept);
+  [...outages.filter(({ at }) => at > last.at - flapWindowMs), last].slice(-outagesMax);
 
 /** Returns the flap cooldown, ms: how long the scheduler prefers other nodes to one that has returned. */
-export function restMs(outages: readonly Outage[], now: number): number {
+export function flapCooldownMs(outages: readonly Outage[], now: number): number {
   const recent = outages.filter(({ at }) => at > now - flapWindowMs).length;
-  return backoffMs(rest, recent - outagesTolerated);
+  return backoffMs(cooldownBackoff, recent - outagesTolerated);
 }
 
 /**
@@ -42,7 +42,7 @@ export function heldUntil(
   now: number,
   isSilent: (nodeId: string) => boolean,
 ): readonly (number | undefined)[] {
-  let well = 0;
+  let healthy = 0;
   let lost = silent.size;
   let lastGivenUpAt = Number.NEGATIVE_INFINITY;
   for (const { id, status, outages } of nodes) {
@@ -52,9 +52,9 @@ export function heldUntil(
     if (isDown && (last === undefined || last.at <= now - massWindowMs)) continue;
     if (isDown) lastGivenUpAt = Math.max(lastGivenUpAt, last?.givenUpAt ?? lastGivenUpAt);
     if (isDown || isSilent(id)) lost += 1;
-    else well += 1;
+    else healthy += 1;
   }
-  const stepMs = lost < massNodesMin || lost < well ? 0 : takeOverMs / Math.max(1, well);
+  const stepMs = lost < massNodesMin || lost < healthy ? 0 : takeOverMs / Math.max(1, healthy);
   let next = stepMs === 0 ? now : Math.max(now, lastGivenUpAt + stepMs);
   return Array.from(silent.values(), (hasTasks) => {
     if (!hasTasks) return undefined;

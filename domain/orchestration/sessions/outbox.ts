@@ -42,20 +42,20 @@ export class Outbox {
   /** IDs of the tasks to send, in order. The full set comes first. */
   readonly #waiting: Set<string>;
   /** How many tasks of the full set have not been sent yet. */
-  #setLeft: number;
-  #isSetOpen = true;
+  #fullSetRemaining: number;
+  #isSendingFullSet = true;
   /** Tasks sent in this session, with the keys of their templates, or '' for none. */
-  readonly #told = new Map<string, string>();
+  readonly #sent = new Map<string, string>();
   /** How many of the sent tasks use each template (the part that tasks of one service version share). The node drops unused ones. */
-  readonly #users = new Map<string, number>();
+  readonly #templateUseCounts = new Map<string, number>();
   /** Keys of the templates that the node has from an earlier session. It keeps them only until the full set is complete. */
-  #kept: ReadonlySet<string>;
+  #earlierTemplates: ReadonlySet<string>;
 
   constructor(input: OutboxInput) {
     this.#input = input;
     this.#waiting = new Set(input.ids);
-    this.#setLeft = input.ids.length;
-    this.#kept = new Set(input.has);
+    this.#fullSetRemaining = input.ids.length;
+    this.#earlierTemplates = new Set(input.has);
   }
 
   /** Queues tasks. Each is sent in the state that it has when its turn comes. */
@@ -66,17 +66,17 @@ export class Outbox {
   /** Builds the next message, or returns undefined if there is nothing to send. The full set is sent even if it is empty. */
   next(): { readonly part: AssignmentPart; readonly bytes: number } | undefined {
     const draft = new Draft();
-    const full = this.#isSetOpen;
+    const full = this.#isSendingFullSet;
     for (const id of this.#waiting) {
       if (!this.#take(id, draft)) break;
       this.#waiting.delete(id);
-      if (this.#setLeft > 0) this.#setLeft -= 1;
+      if (this.#fullSetRemaining > 0) this.#fullSetRemaining -= 1;
     }
     if (!full && draft.isEmpty) return undefined;
-    const more = this.#setLeft > 0;
+    const more = this.#fullSetRemaining > 0;
     if (full && !more) {
-      this.#isSetOpen = false;
-      this.#kept = new Set();
+      this.#isSendingFullSet = false;
+      this.#earlierTemplates = new Set();
     }
     const { templates, put, ended, remove, bytes } = draft;
     return { part: { full, more, templates, put, ended, remove }, bytes };
@@ -85,38 +85,38 @@ export class Outbox {
   /** Adds one task to the part; returns false if it does not fit. */
   #take(id: string, part: Draft): boolean {
     const task = this.#input.task(id);
-    const isTold = this.#told.has(id);
+    const wasSent = this.#sent.has(id);
     if (task === undefined) {
-      if (!isTold) return true;
-      if (!part.fits(this.#input.sizeOf(id))) return false;
+      if (!wasSent) return true;
+      if (!part.tryReserve(this.#input.sizeOf(id))) return false;
       part.remove.push(id);
       this.#forget(id);
       return true;
     }
     if (!hasEndedOnNode(task)) return this.#takeLive(task, part);
     // A node that got the task in this session knows of its end. It needs the task again only to learn that it is kept for its log.
-    return (isTold && !task.isEvidence) || this.#takeEnded(task, part);
+    return (wasSent && !task.isEvidence) || this.#takeEnded(task, part);
   }
 
   #takeEnded(task: Task, part: Draft): boolean {
     const ended = endedOf(task);
-    if (!part.fits(this.#input.sizeOf(ended))) return false;
+    if (!part.tryReserve(this.#input.sizeOf(ended))) return false;
     part.ended.push(ended);
-    if (!this.#told.has(task.id)) this.#told.set(task.id, '');
+    if (!this.#sent.has(task.id)) this.#sent.set(task.id, '');
     return true;
   }
 
   #takeLive(task: Task, part: Draft): boolean {
     const key = templateKey(task);
-    const isNew = !this.#users.has(key) && !this.#kept.has(key);
+    const isNew = !this.#templateUseCounts.has(key) && !this.#earlierTemplates.has(key);
     const own = ownPartOf(task);
-    if (!part.fits(this.#input.sizeOf(own) + (isNew ? this.#sizeOfTemplate(task) : 0)))
+    if (!part.tryReserve(this.#input.sizeOf(own) + (isNew ? this.#sizeOfTemplate(task) : 0)))
       return false;
     if (isNew) part.templates.push(templateOf(task));
     part.put.push(own);
-    if (!this.#told.has(task.id)) {
-      this.#told.set(task.id, key);
-      this.#users.set(key, (this.#users.get(key) ?? 0) + 1);
+    if (!this.#sent.has(task.id)) {
+      this.#sent.set(task.id, key);
+      this.#templateUseCounts.set(key, (this.#templateUseCounts.get(key) ?? 0) + 1);
     }
     return true;
   }
@@ -126,11 +126,11 @@ export class Outbox {
   }
 
   #forget(id: string): void {
-    const key = this.#told.get(id) ?? '';
-    this.#told.delete(id);
-    const left = (this.#users.get(key) ?? 0) - 1;
-    if (left > 0) this.#users.set(key, left);
-    else this.#users.delete(key);
+    const key = this.#sent.get(id) ?? '';
+    this.#sent.delete(id);
+    const left = (this.#templateUseCounts.get(key) ?? 0) - 1;
+    if (left > 0) this.#templateUseCounts.set(key, left);
+    else this.#templateUseCounts.delete(key);
   }
 }
 
@@ -147,7 +147,7 @@ class Draft {
   }
 
   /** Reserves space for one item, or returns false if the part is too full for it. */
-  fits(bytes: number): boolean {
+  tryReserve(bytes: number): boolean {
     if (!this.isEmpty && this.bytes + bytes > limits.assignPartBytesMax) return false;
     this.bytes += bytes;
     return true;

@@ -5,7 +5,7 @@ import type { Node, NodeDescription } from '../../model/objects.ts';
 import { stopGraceMs } from '../../spec/labels/cluster.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
-import { absentFields, down, news } from './node-status.ts';
+import { absentFields, downFields, descriptionFields } from './node-status.ts';
 
 /** A refused node repeats its hello within seconds. At most one hello is recorded in this interval, ms. */
 const recordEveryMs = 60_000;
@@ -28,8 +28,8 @@ export function nodeOutdated(
   const absence = { since: now, ...absenceOf(node), reason: 'daemon-stopped', until } as const;
   return [
     patchNode(nodeId, {
-      ...news(node, description),
-      ...down(node, outdatedText),
+      ...descriptionFields(node, description),
+      ...downFields(node, outdatedText),
       ...(!isGivenUp(node) && absentFields(absence, until)),
       stoppedAt: node.stoppedAt ?? now,
       refusedAt: now,

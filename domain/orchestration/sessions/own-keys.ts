@@ -12,20 +12,20 @@ const refusal = 'its key for encrypted networks is that of node';
 export function withOwnKey(
   view: View,
   nodeId: string,
-  said: NodeDescription,
+  reported: NodeDescription,
   decide: (description: NodeDescription) => readonly Change[],
 ): readonly Change[] {
   const node = view.node(nodeId);
-  if (node === undefined) return decide(said);
-  const holder = holderOf(view, node, said.wireguardKey);
-  const { wireguardKey: _, ...keyless } = said;
-  const [change] = decide(holder === undefined ? said : keyless);
+  if (node === undefined) return decide(reported);
+  const holder = holderOf(view, node, reported.wireguardKey);
+  const { wireguardKey: _, ...keyless } = reported;
+  const [change] = decide(holder === undefined ? reported : keyless);
   const fields = change?.op === 'patch' && change.kind === 'node' ? change.fields : {};
   const { status = node.status } = fields;
   const message =
     holder === undefined ? '' : `${refusal} ${holder.id}: remove its wireguard.key and restart it`;
-  const isFree = status.message === '' || status.message.startsWith(refusal);
-  if (status.state !== 'ready' || !isFree || status.message === message)
+  const mayReplaceMessage = status.message === '' || status.message.startsWith(refusal);
+  if (status.state !== 'ready' || !mayReplaceMessage || status.message === message)
     return change === undefined ? [] : [change];
   return [patchNode(nodeId, { ...fields, status: { ...status, message } })];
 }

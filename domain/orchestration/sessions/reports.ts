@@ -32,15 +32,15 @@ export function taskReports(
       foreign.push(taskId);
       return [];
     }
-    const isNews =
+    const isUpdate =
       accepts(task, status) ||
       isProgress(task, status, ctx.now) ||
-      isHealthNews(view, task, status);
-    if (!isNews) return unnamedVolumeNews(task, status);
+      isHealthUpdate(view, task, status);
+    if (!isUpdate) return unnamedVolumeChanges(task, status);
     const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
     const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
     return patchOf('task', taskId, {
-      status: timely(ownOf(view, nodeId, status), ctx.now),
+      status: withPlausibleTime(withoutForeignContainer(view, nodeId, status), ctx.now),
       ...(runningAt !== undefined && { runningAt }),
       ...(hasRecovered && { recoveredAt: ctx.now }),
       ...(isEndInOutage(view, task, status, ctx.now) && { endedInOutage: true }),
@@ -62,7 +62,7 @@ function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number):
 }
 
 /** Removes a container ID that another node has reported first, since containers are found by it. */
-function ownOf(view: View, nodeId: string, status: TaskStatus): TaskStatus {
+function withoutForeignContainer(view: View, nodeId: string, status: TaskStatus): TaskStatus {
   const id = shortIdOf(status.container?.id);
   const holders = id === undefined ? [] : [...view.where('task', 'container', id)];
   if (holders.every((task) => task.nodeId === nodeId)) return status;
@@ -87,7 +87,7 @@ const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
  * timestamps show which report is the newest. A recovery is stored even if the failure before it is unknown, because that report may
  * still arrive.
  */
-function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
+function isHealthUpdate(view: View, task: Task, status: TaskStatus): boolean {
   if (task.status.state !== 'running' || status.state !== 'running') return false;
   // the label may have been removed since the check began to fail
   const isOfMember = [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
@@ -95,7 +95,7 @@ function isHealthNews(view: View, task: Task, status: TaskStatus): boolean {
 }
 
 /** Returns the change that adds a container's anonymous volumes. An upgraded node reports them once for a container that already runs. */
-function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
+function unnamedVolumeChanges({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
   const { unnamedVolumes } = status.container ?? {};
   if (!unnamedVolumes || !known.container || !lacksUnnamedVolumes(known, status)) return [];
   const container = { ...known.container, unnamedVolumes };
@@ -103,7 +103,7 @@ function unnamedVolumeNews({ id, status: known }: Task, status: TaskStatus): rea
 }
 
 /** Replaces a timestamp that is too far in the future with the manager's time, because it would sort the task after all others. */
-const timely = (status: TaskStatus, now: number): TaskStatus => ({
+const withPlausibleTime = (status: TaskStatus, now: number): TaskStatus => ({
   ...status,
   at: status.at <= now + limits.reportAheadMsMax ? Math.max(status.at, 0) : now,
 });

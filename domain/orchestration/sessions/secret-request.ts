@@ -26,7 +26,7 @@ export function secretRequestOf(
   return {
     SecretName: Name,
     TaskID: task.id,
-    ...filled({
+    ...withoutEmptyFields({
       SecretLabels: labels,
       ServiceHostname: Hostname,
       ServiceID: task.serviceId,
@@ -45,10 +45,10 @@ const protocols = ['tcp', 'udp', 'sctp'] as const;
 const publishModes = ['ingress', 'host'] as const;
 
 const endpointOf = ({ Mode = 'vip', Ports = [] }: EndpointSpec): object =>
-  filled({
+  withoutEmptyFields({
     Mode: modes.indexOf(Mode),
     Ports: Ports.map(({ Name, Protocol, TargetPort, PublishedPort, PublishMode }) =>
-      filled({
+      withoutEmptyFields({
         Name,
         Protocol: protocols.indexOf(Protocol),
         TargetPort,
@@ -59,7 +59,7 @@ const endpointOf = ({ Mode = 'vip', Ports = [] }: EndpointSpec): object =>
   });
 
 /** Removes the fields with empty values, like Go's `omitempty`. */
-const filled = <T extends object>(fields: T): Partial<T> =>
+const withoutEmptyFields = <T extends object>(fields: T): Partial<T> =>
   Object.fromEntries(
     Object.entries(fields).filter(([, value]: [string, unknown]) =>
       typeof value === 'object' && value !== null ? Object.keys(value).length > 0 : Boolean(value),

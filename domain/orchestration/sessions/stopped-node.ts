@@ -2,13 +2,13 @@
 import { limits } from '../../common/limits.ts';
 import type { Node, Task } from '../../model/objects.ts';
 import { proxyId } from '../../model/proxy.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { probePort } from '../network/swarm-ports.ts';
 import { mayServe } from '../network/table.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import { isProxyNetwork } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
-import { isDown, isInStopGrace, isUnanswering } from '../../model/node-state.ts';
+import { isDown, isInStopGrace, isUnresponsive } from '../../model/node-state.ts';
 
 /** A connection to a task of the stopped node, from the network namespace of another node's task. */
 export interface TaskProbe {
@@ -19,7 +19,7 @@ export interface TaskProbe {
 export const probeUrlOf = (address: string): string => `http://${address}:${probePort}/`;
 
 const servesElsewhere = (view: View, task: Task): boolean =>
-  isHere(task) && mayServe(task) && !isDown(view.node(task.nodeId));
+  isLiveOnNode(task) && mayServe(task) && !isDown(view.node(task.nodeId));
 
 function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly TaskProbe[] {
   const proxies = view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '');
@@ -27,8 +27,8 @@ function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly 
   return addresses.flatMap(({ networkId, address }) => {
     // on its networks, only the proxy can connect
     const from = isProxyNetwork(view, networkId) ? proxy : sibling;
-    const isThere = from?.addresses?.some((one) => one.networkId === networkId) === true;
-    return isThere ? { from, url: probeUrlOf(address) } : [];
+    const isOnNetwork = from?.addresses?.some((one) => one.networkId === networkId) === true;
+    return isOnNetwork ? { from, url: probeUrlOf(address) } : [];
   });
 }
 
@@ -40,7 +40,7 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
   const probes = new Map<string, TaskProbe>();
   for (const task of isDown(node) ? view.tasksOfNode(node.id) : []) {
     if (probes.size >= limits.stoppedTaskProbesMax) break;
-    if (!isHere(task) || !mayServe(task) || probes.has(task.serviceId)) continue;
+    if (!isLiveOnNode(task) || !mayServe(task) || probes.has(task.serviceId)) continue;
     const sibling = [...view.tasksOfService(task.serviceId)].find((one) =>
       servesElsewhere(view, one),
     );
@@ -51,7 +51,7 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
 }
 
 /** Reports whether the target of a failed probe responded, as with a refused connection. Returns undefined if the probe could not run. */
-export function isAnswer({
+export function hasTargetResponded({
   message,
   reason,
 }: {
@@ -63,14 +63,14 @@ export function isAnswer({
 }
 
 /** Records whether a stopped node responds to probes. While it does not, it keeps its tasks, but they get no clients. */
-export function nodeAnswered(
+export function stoppedNodeProbed(
   view: View,
   { id, stoppedAt }: Node,
-  answers: boolean,
+  responds: boolean,
   now: number,
 ): readonly Change[] {
   const node = view.node(id);
   const isSameStop = node !== undefined && node.stoppedAt === stoppedAt && isInStopGrace(node);
-  const isNews = isSameStop && isUnanswering(node) === answers;
-  return isNews ? [patchNode(id, { unansweredAt: answers ? undefined : now })] : [];
+  const isChange = isSameStop && isUnresponsive(node) === responds;
+  return isChange ? [patchNode(id, { unansweredAt: responds ? undefined : now })] : [];
 }

@@ -71,6 +71,6 @@ export function hostProbed(
   const node = view.node(probed.id);
   if (node === undefined || !isSilent(node)) return [];
   const isSameOutage = absenceOf(node)?.since === absenceOf(probed)?.since;
-  const isNews = isSameOutage && isUnreachable(node) === isReachable;
-  return isNews ? [patchNode(node.id, { unreachableAt: isReachable ? undefined : now })] : [];
+  const isChange = isSameOutage && isUnreachable(node) === isReachable;
+  return isChange ? [patchNode(node.id, { unreachableAt: isReachable ? undefined : now })] : [];
 }

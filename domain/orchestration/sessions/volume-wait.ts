@@ -10,8 +10,8 @@ export function volumeWait(
   view: View,
   { info, isRemoved, publications, error }: ClusterVolume,
 ): string | undefined {
-  if (isRemoved === true && publications.length === 0) return because('is being removed', error);
-  if (info === undefined) return because('is being created', error);
+  if (isRemoved === true && publications.length === 0) return withError('is being removed', error);
+  if (info === undefined) return withError('is being created', error);
   for (const publication of publications) {
     const wait = publicationWait(view, publication);
     if (wait !== undefined) return wait;
@@ -32,13 +32,13 @@ function publicationWait(
     case 'published':
       return undefined;
     case 'pending-publish':
-      return because(`is being attached to node ${name}`, error);
+      return withError(`is being attached to node ${name}`, error);
     case 'pending-node-unpublish':
-      return because(`is being unmounted on node ${name}`, error);
+      return withError(`is being unmounted on node ${name}`, error);
     case 'pending-controller-unpublish':
-      return because(`is being detached from node ${name}`, error);
+      return withError(`is being detached from node ${name}`, error);
   }
 }
 
-const because = (text: string, error: string | undefined): string =>
+const withError = (text: string, error: string | undefined): string =>
   error === undefined ? text : `${text}: ${error}`;

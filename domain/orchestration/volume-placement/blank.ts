@@ -4,7 +4,7 @@
  * A running container can write at any time, so only a report from after its end proves that the volume has no data.
  */
 import type { Task } from '../../model/objects.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import type { Observation, VolumeCopy } from '../../model/volume-home.ts';
 import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
@@ -18,7 +18,7 @@ export const writersOf = (view: View, home: Home, copy: VolumeCopy): readonly Ta
   home.anonymousOf === undefined
     ? []
     : [...view.tasksOfNode(copy.nodeId)].filter(
-        (task) => isHere(task) && `${task.serviceId}.${task.slot}` === home.anonymousOf,
+        (task) => isLiveOnNode(task) && `${task.serviceId}.${task.slot}` === home.anonymousOf,
       );
 
 /** Returns the `blank` of the volume's only home, if that has stayed without files. */

@@ -3,7 +3,7 @@ import { limits } from '../../common/limits.ts';
 import { isGlobal, isJob } from '../../model/mode.ts';
 import type { Service, Task } from '../../model/objects.ts';
 import type { Labels, Mount, TaskSpec } from '../../model/spec.ts';
-import { isHere, isWaiting } from '../../model/task-phase.ts';
+import { isLiveOnNode, isWaiting } from '../../model/task-phase.ts';
 import { type Template, templateFrom } from '../../model/template.ts';
 import type { VolumeCopy } from '../../model/volume-home.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
@@ -310,7 +310,7 @@ export function stableName(source: string, task: Claimant): string {
 export const tasksUsing = (view: View, name: string, nodeId: string): readonly Task[] =>
   [...view.tasksOfNode(nodeId)].filter(
     (task) =>
-      isHere(task) &&
+      isLiveOnNode(task) &&
       (mountsFromSource(task, name) || claimsOf(view, task).some((claim) => claim.name === name)),
   );
 

@@ -84,7 +84,7 @@ export const namesakesOf = (
   );
 
 /** Returns what names the copy's node in a command: its ID if another node has its hostname. */
-export const nodeWordOf = (view: View, copy: VolumeCopy): string =>
+export const nodeArgumentOf = (view: View, copy: VolumeCopy): string =>
   namesakesOf(view, copy).length > 0 ? copy.nodeId : hostOfCopy(view, copy);
 
 export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCopy => ({

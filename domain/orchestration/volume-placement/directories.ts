@@ -45,11 +45,11 @@ export const isOfDirectory = (name: string): boolean =>
   isDirectory(name) || directoryOfSpare(name) !== undefined;
 
 /** Returns the record name for a command argument, which is a volume's name or a directory's path. */
-export const volumeMeant = (word: string): string =>
-  word.startsWith('/') ? directoryName(cleanPath(word)) : word;
+export const recordNameOf = (nameOrPath: string): string =>
+  nameOrPath.startsWith('/') ? directoryName(cleanPath(nameOrPath)) : nameOrPath;
 
 /** Returns the name that messages and commands use for a record: a directory's path, or a volume's name. */
-export const volumeWord = (name: string): string => pathOfDirectory(name) ?? name;
+export const volumeDisplayName = (name: string): string => pathOfDirectory(name) ?? name;
 
 /** Returns a record's name without the directory prefix, for naming jobs and scratch volumes after it. */
 export const plainName = (name: string): string =>
@@ -69,14 +69,18 @@ export function nestingLevels<Item extends { readonly name: string }>(
 ): readonly (readonly Item[])[] {
   const paths = items.flatMap(({ name }) => pathOfDirectory(name) ?? []);
   const levels = Map.groupBy(items, ({ name }) => {
-    const own = volumeWord(name);
+    const own = volumeDisplayName(name);
     return paths.filter((path) => own.startsWith(`${path}/`)).length;
   });
   return [...levels].sort(([a], [b]) => a - b).map(([, level]) => level);
 }
 
 /** Names of files that exist only because Git tracks no empty directory. */
-export const keepers: ReadonlySet<string> = new Set(['.gitkeep', '.keep', '.gitignore']);
+export const gitPlaceholderFiles: ReadonlySet<string> = new Set([
+  '.gitkeep',
+  '.keep',
+  '.gitignore',
+]);
 
 /** Reports whether the path is a socket, a device, a kernel or runtime file, or the time zone, and so holds no application data. */
 export const holdsNoData = (path: string): boolean =>

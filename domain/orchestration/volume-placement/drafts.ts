@@ -7,7 +7,7 @@ import type { View } from '../../store/view.ts';
 import { serviceOfUser, type VolumeClaim } from './claims.ts';
 import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
-import { awaiting, bound, reused } from './lifecycle.ts';
+import { withFirstTasks, bound, reused } from './lifecycle.ts';
 
 /** Adds a task to a new copy's `firstTasks`. Beyond the limit, it returns undefined, so that the copy counts as used. */
 function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
@@ -76,7 +76,7 @@ export class HomeDrafts {
     if (home.isShared || isUnfinished(known)) return;
     const firstTasks = withTask(isNew ? [] : known.firstTasks, taskId);
     if (known.users.includes(user)) {
-      if (firstTasks !== known.firstTasks) this.set(awaiting(home, known, firstTasks));
+      if (firstTasks !== known.firstTasks) this.set(withFirstTasks(home, known, firstTasks));
       return;
     }
     const own = { ...known, firstTasks };

@@ -2,14 +2,14 @@ import { isGlobal, isJob } from '../../model/mode.ts';
 import type { Draft } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 import { chosenPolicyOf, firstSlotOf, waitsForData, writtenVolumesOf } from './claims.ts';
-import { directoryNamesOf, isDirectory, volumeWord } from './directories.ts';
+import { directoryNamesOf, isDirectory, volumeDisplayName } from './directories.ts';
 import { pinnedPathsOfService, unlistedPathsOf } from './host-paths.ts';
-import { keptDataPathsOf } from './kept-paths.ts';
+import { persistentDataPathsOf } from './kept-paths.ts';
 import { mountsOf } from './mounts.ts';
 
 /** Returns how a message names the data: `volume NAME`, or the path of a tracked directory. */
 export const dataName = (name: string): string =>
-  isDirectory(name) ? volumeWord(name) : `volume ${name}`;
+  isDirectory(name) ? volumeDisplayName(name) : `volume ${name}`;
 
 /** Names the data that the old and the new task of a slot must not write to at once; undefined if they may overlap. */
 export function exclusiveDataOf(view: View, service: Draft<'service'>): string | undefined {
@@ -27,5 +27,5 @@ export function exclusiveDataOf(view: View, service: Draft<'service'>): string |
   const paths = isGlobal(service)
     ? unlistedPathsOf(service, firstSlotOf(service))
     : pinnedPathsOfService(view, service);
-  return paths[0]?.path ?? keptDataPathsOf(view, service)[0];
+  return paths[0]?.path ?? persistentDataPathsOf(view, service)[0];
 }

@@ -7,7 +7,7 @@ import { nodeMatches, parseConstraints } from '../../spec/constraint.ts';
 import { needsOf } from '../../spec/needs.ts';
 import { volumePeersIn } from '../../spec/labels/volume.ts';
 import { type Home, homesOf, isHome } from '../../store/homes.ts';
-import { hostOfNode, isNodeUp, serviceMeant } from '../../store/lookups.ts';
+import { hostOfNode, isNodeUp, resolveServiceName } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
 import { listed } from '../../common/words.ts';
@@ -23,10 +23,10 @@ import {
   waitsForData,
 } from './claims.ts';
 import { copiesIn, copyOn, foundCopies, hostOfCopy, isUnfinished } from './copies.ts';
-import { isDirectory, volumeWord } from './directories.ts';
+import { isDirectory, volumeDisplayName } from './directories.ts';
 import { isRequired } from './expectations.ts';
 import { isOutdatedCopy, outdatedProblem, writesTo } from './marks.ts';
-import { claimProblem, waysToReplace } from './outage.ts';
+import { claimProblem, replacementAdvice } from './outage.ts';
 
 /**
  * Decides which copies of a local volume a task may use, and when it must wait. A `Home` is the volume's record; a copy that tasks already
@@ -107,17 +107,17 @@ function candidatesFor(
   if (fitting.some(isOutdatedCopy)) return fitting.filter(isOutdatedCopy);
   // the same path on a node that the service may not use is another directory
   const isBinding = fitting.length === 0 && !isDirectory(home.id);
-  return doubtAbout(view, task, home, fitting) ?? (isBinding ? found : fitting);
+  return ambiguityWait(view, task, home, fitting) ?? (isBinding ? found : fitting);
 }
 
 /** Returns a wait if it is unclear which copy has the data: too many nodes have one, or a node that may have one has not responded. */
-function doubtAbout(
+function ambiguityWait(
   view: View,
   task: Task,
   { id: name, survey }: Home,
   found: readonly VolumeCopy[],
 ): Wait | undefined {
-  const id = volumeWord(name);
+  const id = volumeDisplayName(name);
   const adopt = `"natswarm volume adopt ${shellWord(id)} --node NODE"`;
   const replicas = view.service(task.serviceId)?.spec.Mode.Replicated?.Replicas ?? 1;
   if (found.length > Math.max(1, replicas / replicasPerNode(task)))
@@ -174,9 +174,11 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   const { id, transfer } = home;
   const live = copiesIn(home, 'live');
   if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
-    return { err: `waiting for the ${transfer.source.kind} of volume ${volumeWord(id)}` };
+    return { err: `waiting for the ${transfer.source.kind} of volume ${volumeDisplayName(id)}` };
   if (homesOf(home).some(({ isLost }) => isLost))
-    return { err: `volume ${volumeWord(id)} was lost with its node: ${waysToReplace(view, id)}` };
+    return {
+      err: `volume ${volumeDisplayName(id)} was lost with its node: ${replacementAdvice(view, id)}`,
+    };
   for (const { nodeId, users } of live) {
     if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(userNameOf(view, task))))
       continue;
@@ -194,12 +196,12 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
 /** Returns the first slots of the services that should share the task's node, with undefined for each that does not exist. */
 export const peersOf = (view: View, { serviceLabels }: Task): readonly (Claimant | undefined)[] =>
   volumePeersIn(serviceLabels).map((name) => {
-    const service = serviceMeant(view, serviceLabels, name);
+    const service = resolveServiceName(view, serviceLabels, name);
     return service && firstSlotOf(service);
   });
 
 /** Returns the volumes whose location must be known before the task is placed: its own and those of its peers. */
-export const volumesAround = (view: View, task: Task): readonly string[] =>
+export const volumesForPlacement = (view: View, task: Task): readonly string[] =>
   [task, ...peersOf(view, task)].flatMap((one) =>
     one ? claimsOf(view, one).map(({ name }) => name) : [],
   );

@@ -78,11 +78,11 @@ export const pinnedPathsOfService = (
     : [];
 
 /** Returns advice on moving a stopped replica and its files to another node. */
-export const wayToMovePath = ({ path }: PinnedPath, host = 'NODE'): string =>
+export const movePathAdvice = ({ path }: PinnedPath, host = 'NODE'): string =>
   `copy the files, and run "natswarm volume adopt ${shellWord(path)} --node ${shellWord(host)}"`;
 
 /** Returns advice on the labels that let a replica start without the path's files. */
-export const waysToUnpin = ({ source, serviceName }: PinnedPath): string =>
+export const unpinAdvice = ({ source, serviceName }: PinnedPath): string =>
   `give ${serviceName} the label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
 
 /** Explains why a task cannot run where its files are, and the ways out. */
@@ -98,5 +98,5 @@ export function pathProblem(view: View, pin: PinnedPath, refusal?: string): stri
     paused: 'is paused: activate it',
     active: `does not fit (${refusal}): change the service`,
   }[conditionOf(node) ?? (node?.status.state === 'ready' ? 'active' : 'down')];
-  return `${pin.path} is on a local disk of node ${hostOfCopy(view, pin)}, which ${state}. To move it, ${wayToMovePath(pin)}. To let it start without them, ${waysToUnpin(pin)}`;
+  return `${pin.path} is on a local disk of node ${hostOfCopy(view, pin)}, which ${state}. To move it, ${movePathAdvice(pin)}. To let it start without them, ${unpinAdvice(pin)}`;
 }

@@ -10,7 +10,7 @@ import { chosenPolicyOf, isMountedOver, tasksUsing, volumePolicyOf } from './cla
 /** Finds the anonymous volumes that a service keeps across its tasks. Only nodes know an image's `VOLUME`s, so tasks report their paths. */
 
 /** Returns the paths of the task's kept volumes, including those that still have the engine's name. */
-export const keptPathsOf = ({ status: { container } }: Task): readonly string[] => [
+export const persistentPathsOf = ({ status: { container } }: Task): readonly string[] => [
   ...(container?.volumes ?? []),
   ...(container?.unnamedVolumes ?? []),
 ];
@@ -19,13 +19,13 @@ export const keptPathsOf = ({ status: { container } }: Task): readonly string[] 
  * Reports whether the task's container has this volume under the engine's generated name. The volume gets its stable name when the
  * container exits.
  */
-export const isUnnamedIn = (task: Task, name: string): boolean =>
+export const hasUnnamedVolume = (task: Task, name: string): boolean =>
   task.status.container?.unnamedVolumes?.some((path) => anonymousVolumeName(task, path) === name) ??
   false;
 
 /** Explains why a node cannot read the volume yet; undefined if it can. */
 export function unnamedProblem(view: View, name: string, nodeId: string): string | undefined {
-  const task = tasksUsing(view, name, nodeId).find((one) => isUnnamedIn(one, name));
+  const task = tasksUsing(view, name, nodeId).find((one) => hasUnnamedVolume(one, name));
   return (
     task &&
     `it gets its name when its present container ends: run "docker service update --force ${shellWord(task.serviceName)}" first`
@@ -33,9 +33,12 @@ export function unnamedProblem(view: View, name: string, nodeId: string): string
 }
 
 /** Returns the paths at which the service's tasks keep data, and at which its next task will. */
-export function keptDataPathsOf(view: View, { id, spec }: Draft<'service'>): readonly string[] {
+export function persistentDataPathsOf(
+  view: View,
+  { id, spec }: Draft<'service'>,
+): readonly string[] {
   if (!mayKeepAnonymous(spec.Labels)) return [];
-  const paths = new Set([...view.tasksOfService(id)].flatMap(keptPathsOf));
+  const paths = new Set([...view.tasksOfService(id)].flatMap(persistentPathsOf));
   return [...paths].filter((path) => dataKindOf(path) && !isMountedOver(spec.TaskTemplate, path));
 }
 

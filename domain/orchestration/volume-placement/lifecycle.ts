@@ -55,7 +55,7 @@ const leftover = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
   leftBy: undefined,
 });
 
-const doomed = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy => ({
+const withErasureRequested = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy => ({
   ...copy,
   isPruned: true,
   proof,
@@ -63,7 +63,7 @@ const doomed = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy => ({
 });
 
 /** Withdraws the request to erase a copy. One whose erasure may have begun no longer counts as complete. */
-const spared = (copy: VolumeCopy, error?: string): VolumeCopy => ({
+const withErasureWithdrawn = (copy: VolumeCopy, error?: string): VolumeCopy => ({
   ...copy,
   state: copy.erasingAt === undefined || copy.state === 'partial' ? copy.state : 'staged',
   isPruned: undefined,
@@ -82,7 +82,7 @@ const mayBeOnlyCopy = ({ id }: Home): string =>
 function superseded(home: Home, leftBy?: string): Home {
   const copies = home.copies.map((copy): VolumeCopy => {
     const isPending = copy.isPruned && copy.proof !== 'none';
-    const rest = isPending ? spared(copy, mayBeOnlyCopy(home)) : copy;
+    const rest = isPending ? withErasureWithdrawn(copy, mayBeOnlyCopy(home)) : copy;
     if (rest.state !== 'moved') return rest;
     return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
   });
@@ -142,7 +142,10 @@ export function bound(home: Home, own: VolumeCopy, user: string, users: readonly
   });
   // only the disk can show that a missing volume is back
   const state = own.state === 'missing' ? 'missing' : 'live';
-  return withCopy({ ...base, copies }, { ...spared(own), state, users, leftBy: undefined });
+  return withCopy(
+    { ...base, copies },
+    { ...withErasureWithdrawn(own), state, users, leftBy: undefined },
+  );
 }
 
 /** Records that a new task may write to this copy, so that earlier reports cease to prove that it is empty. */
@@ -157,7 +160,7 @@ export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
  * Updates the tasks that may yet be the first to start on a new home. Without any left, it is unused, and its slots may run elsewhere.
  * @param firstTasks undefined if a container may have started on it
  */
-export function awaiting(
+export function withFirstTasks(
   home: Home,
   copy: VolumeCopy,
   firstTasks: readonly string[] | undefined,
@@ -168,7 +171,10 @@ export function awaiting(
 
 /** Records that a task which ignores homes has started on a leftover, whose data the home therefore does not continue. */
 export const diverged = (home: Home, copy: VolumeCopy): Home =>
-  withCopy(home, { ...spared(copy), state: copy.state === 'moved' ? 'found' : copy.state });
+  withCopy(home, {
+    ...withErasureWithdrawn(copy),
+    state: copy.state === 'moved' ? 'found' : copy.state,
+  });
 
 // ---- Reports from the disks
 
@@ -203,13 +209,13 @@ export function rejoined(home: Home, copy: VolumeCopy, nodeId: string): Home {
 const sizeChangeMin = 0.02;
 
 /** Applies a node's report that the copy exists. A different data ID than the recorded one means that it was deleted and created again. */
-export function seen(
+export function withObservation(
   home: Home,
   copy: VolumeCopy,
   { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork }: Observation,
   now: number,
 ): Home {
-  const isOther = copy.dataId !== undefined && dataId !== copy.dataId;
+  const hasOtherData = copy.dataId !== undefined && dataId !== copy.dataId;
   const wasMissing = copy.state === 'missing';
   const { bytes = -1 } = copy;
   const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
@@ -219,18 +225,21 @@ export function seen(
     // A node that could not inspect the files reports none of these.
     ...(isEmpty !== undefined && { realPath, isOnNetwork }),
     // someone else has written to an unused copy
-    ...(isUnused(copy) && (isOther || (isResized && bytes >= 0)) && { firstTasks: undefined }),
+    ...(isUnused(copy) && (hasOtherData || (isResized && bytes >= 0)) && { firstTasks: undefined }),
     state: wasMissing ? 'live' : copy.state,
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };
-  const isReplaced = isOther || (wasMissing && copy.dataId === undefined);
+  const isReplaced = hasOtherData || (wasMissing && copy.dataId === undefined);
   // nothing keeps a released volume's tasks from an empty one
   const isBlank =
     home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
   if (isBlank) return withCopy(home, { ...next, state: 'found' });
   if (!isReplaced) return withCopy(home, next);
   if (!isHome(copy))
-    return withCopy(home, { ...spared(next, 'it has other data now'), state: 'found' });
+    return withCopy(home, {
+      ...withErasureWithdrawn(next, 'it has other data now'),
+      state: 'found',
+    });
   const fresh = { ...next, confirmedAt: now, isChosen: undefined };
   return withCopy(superseded(home, copy.users[0]), fresh);
 }
@@ -262,7 +271,7 @@ export function continued(
 ): Home {
   const next = acknowledged(superseded(home), [copy]);
   if (target === undefined || isHome(target)) return next;
-  return withCopy(next, { ...spared(target), state: 'abandoned', leftBy: user });
+  return withCopy(next, { ...withErasureWithdrawn(target), state: 'abandoned', leftBy: user });
 }
 
 // ---- Commands
@@ -307,7 +316,7 @@ export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
 }
 
 /** Records that these users of a home do not wait for its node, which is being removed. */
-export const dispensed = (home: Home, copy: VolumeCopy, scaledAway: readonly string[]): Home =>
+export const withScaledAway = (home: Home, copy: VolumeCopy, scaledAway: readonly string[]): Home =>
   withCopy(home, { ...copy, scaledAway });
 
 /** Records that the home's data has begun its backup history. */
@@ -323,7 +332,7 @@ export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
   const old = leftover(copy, isHome(copy) ? 'replaced' : copy.state);
   // whoever deletes a moved copy relies on the newer one
   const proof = copy.state === 'moved' ? 'newer' : 'home';
-  return withCopy(home, doomed(old, isGivenUp ? 'none' : proof));
+  return withCopy(home, withErasureRequested(old, isGivenUp ? 'none' : proof));
 }
 
 // ---- Erasure
@@ -336,21 +345,22 @@ export const erasing = (home: Home, copy: VolumeCopy, now: number): Home =>
   );
 
 /** Withdraws the erasure of a copy for which rule 2 is not met, and records why. */
-export const kept = (home: Home, copy: VolumeCopy, why: string): Home =>
-  withCopy(home, spared(copy, why));
+export const erasureWithdrawn = (home: Home, copy: VolumeCopy, why: string): Home =>
+  withCopy(home, withErasureWithdrawn(copy, why));
 
 /** Records that something has written to a moved copy, whose data the home therefore does not continue. */
 export const modified = (home: Home, copy: VolumeCopy, why: string): Home =>
-  untouched(home, { ...copy, state: copy.volume ? 'replaced' : 'found' }, why);
+  erasureRefused(home, { ...copy, state: copy.volume ? 'replaced' : 'found' }, why);
 
 /** Withdraws an erasure that the node refused before it touched the copy. */
-export const untouched = (home: Home, copy: VolumeCopy, why: string): Home =>
-  kept(home, { ...copy, erasingAt: undefined }, why);
+export const erasureRefused = (home: Home, copy: VolumeCopy, why: string): Home =>
+  erasureWithdrawn(home, { ...copy, erasingAt: undefined }, why);
 
 // ---- Transfers
 
 /** Records that a transfer writes to this copy, or will make it the home. */
-export const staging = (home: Home, copy: VolumeCopy): Home => withCopy(home, spared(copy));
+export const staging = (home: Home, copy: VolumeCopy): Home =>
+  withCopy(home, withErasureWithdrawn(copy));
 
 function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined {
   const copy = spareOf(home, to, spare);
@@ -358,7 +368,7 @@ function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | und
 }
 
 /** Records that a transfer's first pass has delivered all files. */
-export function passed(home: Home, transfer: VolumeTransfer): Home {
+export function firstPassDone(home: Home, transfer: VolumeTransfer): Home {
   const copy = stagedCopy(home, transfer);
   // a restore that an earlier version has begun has no spare, and its files are out of reach
   const isReachable = transfer.spare !== undefined || transfer.source.kind === 'move';
@@ -368,10 +378,12 @@ export function passed(home: Home, transfer: VolumeTransfer): Home {
 /** Requests the erasure of what a failed transfer has received, unless the volume has got other data meanwhile (rule 4). */
 function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCopy): VolumeCopy {
   // an archive or a snapshot is still where it came from
-  if (source.kind !== 'move') return doomed(copy, 'none');
+  if (source.kind !== 'move') return withErasureRequested(copy, 'none');
   const origin = homesOf(home).find(({ nodeId }) => nodeId === source.from);
   const isContinued = origin && (facts?.dataId ?? origin.dataId) === origin.dataId;
-  return isContinued ? doomed(copy, 'newer') : spared(copy, mayBeOnlyCopy(home));
+  return isContinued
+    ? withErasureRequested(copy, 'newer')
+    : withErasureWithdrawn(copy, mayBeOnlyCopy(home));
 }
 
 /**
@@ -406,9 +418,9 @@ export function arrived(
 ): Home {
   const { kind } = transfer.source;
   // A restore also settles the data that tasks have left behind.
-  const answered = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
+  const settled = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base =
-    kind === 'move' ? home : retired(acknowledged(superseded(home), former), answered, 'replaced');
+    kind === 'move' ? home : retired(acknowledged(superseded(home), former), settled, 'replaced');
   const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
   const isChosen =
     kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
@@ -423,10 +435,10 @@ export function arrived(
   const { state, bytes, dataId = displaced.dataId } = copyOn(base, transfer.to) ?? {};
   const spare = { ...staged, bytes, dataId: displaced.dataId, confirmedAt: target.confirmedAt };
   const isOutdated = state === 'moved' && dataId === displaced.dataId;
-  if (isOutdated) return withCopy(next, doomed(leftover(spare, 'moved'), 'newer'));
+  if (isOutdated) return withCopy(next, withErasureRequested(leftover(spare, 'moved'), 'newer'));
   const replaced = leftover(spare, 'replaced');
   return displaced.isEmpty
-    ? withCopy(next, doomed(replaced, 'none'))
+    ? withCopy(next, withErasureRequested(replaced, 'none'))
     : trimmed(withCopy(next, replaced));
 }
 
@@ -435,6 +447,6 @@ function trimmed(home: Home): Home {
   const sets = replacedSets(home);
   const [, second] = sets;
   return second && sets.length > limits.replacedCopiesMax
-    ? withCopy(home, doomed(second, 'home'))
+    ? withCopy(home, withErasureRequested(second, 'home'))
     : home;
 }

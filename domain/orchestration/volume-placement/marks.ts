@@ -71,7 +71,7 @@ export const outdatedText = (name: string, mark: MoveMark, target = mark.hostnam
   `volume ${name} was moved to node ${mark.hostname} at ${utcTime(mark.at)}, and the swarm's state is older than that. Use the newer data with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(target)}"`;
 
 /** Returns what names the node in a command. A restored swarm may list its hostname twice, once for a node that is down. */
-export function wordFor(view: View, place: Pick<MoveMark, 'nodeId' | 'hostname'>): string {
+export function nodeArgumentFor(view: View, place: Pick<MoveMark, 'nodeId' | 'hostname'>): string {
   const host = hostOfCopy(view, place);
   const isAmbiguous = [...view.list('node')].some(
     ({ id, description }) => id !== place.nodeId && description?.hostname === host,
@@ -89,7 +89,7 @@ export function outdatedProblem(
   // The target has a new ID if it has joined again, or is the restored manager.
   const [namesake, other] = isNodeUp(view, mark.nodeId) ? [] : namesakesOf(view, mark);
   const target = { ...mark, nodeId: namesake && !other ? namesake.id : mark.nodeId };
-  const advice = outdatedText(name, mark, wordFor(view, target));
+  const advice = outdatedText(name, mark, nodeArgumentFor(view, target));
   const condition = isNodeUp(view, target.nodeId) ? '' : ', when that node is back in the swarm';
-  return `${advice}${condition}. Only if that data is lost, return to the outdated copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(wordFor(view, copy))}"`;
+  return `${advice}${condition}. Only if that data is lost, return to the outdated copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(nodeArgumentFor(view, copy))}"`;
 }

@@ -18,7 +18,7 @@ import {
   stableName,
 } from './claims.ts';
 import { cleanPath, directoriesIn, directoriesOfMount, directoryName } from './directories.ts';
-import { keptPathsOf } from './kept-paths.ts';
+import { persistentPathsOf } from './kept-paths.ts';
 
 /** A slot's mount of a local volume. */
 export interface VolumeUse {
@@ -34,7 +34,7 @@ export function volumeUses(view: View): VolumeUses {
   for (const service of view.list('service')) {
     const { TaskTemplate } = service.spec;
     if (isGlobal(service) || isFinishedJob(service) || backupPlanOf(TaskTemplate)) continue;
-    const mounts = [...localMountsOf(TaskTemplate), ...keptMountsOf(view, service)];
+    const mounts = [...localMountsOf(TaskTemplate), ...persistentAnonymousMountsOf(view, service)];
     for (const [name, mount] of directoryMountsOf(service))
       entryIn(uses, name, () => []).push({ service, slot: firstSlotOf(service), mount });
     const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
@@ -79,11 +79,11 @@ function directoryMountsOf(service: Service): readonly (readonly [string, Mount]
 }
 
 /** Returns mounts for the anonymous volumes that the service's slots keep. Those of the image are known only from its tasks. */
-function keptMountsOf(view: View, service: Service): readonly Mount[] {
+function persistentAnonymousMountsOf(view: View, service: Service): readonly Mount[] {
   if (!mayKeepAnonymous(service.spec.Labels)) return [];
   const given = mountsOf(service).filter(({ Type, Source }) => Type === 'volume' && !Source);
   const tasks = [...view.tasksOfService(service.id)];
-  const paths = new Set(tasks.flatMap(keptPathsOf));
+  const paths = new Set(tasks.flatMap(persistentPathsOf));
   return [...paths].map((Target) => ({
     ...given.find((mount) => mount.Target?.replace(/\/$/, '') === Target),
     Type: 'volume',
@@ -98,11 +98,11 @@ export function writtenTogether(
 ): readonly (readonly string[])[] {
   const writersOf = (name: string): readonly string[] =>
     (uses.get(name) ?? []).flatMap(({ slot, mount }) => (mount.ReadOnly ? [] : slotNameOf(slot)));
-  return connected(names, writersOf);
+  return connectedGroups(names, writersOf);
 }
 
 /** Returns the sorted groups of names that common keys connect, directly or indirectly. */
-export function connected(
+export function connectedGroups(
   names: readonly string[],
   keysOf: (name: string) => readonly string[],
 ): readonly (readonly string[])[] {

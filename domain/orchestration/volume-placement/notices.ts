@@ -10,8 +10,8 @@ import { listed } from '../../common/words.ts';
 import { lastBackupOf } from './backup-terms.ts';
 import { isOrphanedVolume, localMountsOf } from './claims.ts';
 import { copiesIn, hostOfCopy, isUnused, seemsBlank, servicesOfCopy } from './copies.ts';
-import { isDirectory, volumeWord } from './directories.ts';
-import { nodeFlagFor, refillAdvice, wayToMoveCopy } from './outage.ts';
+import { isDirectory, volumeDisplayName } from './directories.ts';
+import { nodeFlagFor, refillAdvice, moveCopyAdvice } from './outage.ts';
 
 /** A volume or backup job that has lost its node or its service. */
 export interface Notice {
@@ -68,7 +68,7 @@ export function strandedVolume(
   copy: VolumeCopy,
   condition: NodeCondition,
 ): Notice {
-  const [id, host] = [volumeWord(home.id), hostOfCopy(view, copy)];
+  const [id, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
   const restore =
     home.lastBackupAt === undefined
       ? ''
@@ -77,7 +77,7 @@ export function strandedVolume(
   const replace = canRefill(view, home.id)
     ? `, or ${refillAdvice(home.id)}`
     : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}${flags}"`;
-  const move = `${wayToMoveCopy(view, home.id, copy)}, or "docker node update --availability active ${shellWord(host)}"`;
+  const move = `${moveCopyAdvice(view, home.id, copy)}, or "docker node update --availability active ${shellWord(host)}"`;
   // `adopt` would merge several homes
   const adopt =
     homesOf(home).length > 1
@@ -157,7 +157,7 @@ export class Leftovers {
     const hosts = listed(copies.map((copy) => hostOfCopy(this.#view, copy)));
     return [
       {
-        name: `volume ${volumeWord(id)}`,
+        name: `volume ${volumeDisplayName(id)}`,
         volume: id,
         what: `is kept on ${hosts} after the removal of ${listed(recordedUsers(home))} (${protectionOf(this.#view, home, first.nodeId)})`,
         remedy: anonymousOf

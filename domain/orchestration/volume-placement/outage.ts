@@ -12,10 +12,10 @@ import { isNodeUp } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { listed } from '../../common/words.ts';
 import type { VolumeClaim } from './claims.ts';
-import { hostOfCopy, isAdoptable, namesakesOf, nodeWordOf } from './copies.ts';
-import { isDirectory, volumeWord } from './directories.ts';
+import { hostOfCopy, isAdoptable, namesakesOf, nodeArgumentOf } from './copies.ts';
+import { isDirectory, volumeDisplayName } from './directories.ts';
 import { continuationsOf, homesOutOfReach } from './lost-homes.ts';
-import { isOutdatedCopy, outdatedProblem, wordFor } from './marks.ts';
+import { isOutdatedCopy, outdatedProblem, nodeArgumentFor } from './marks.ts';
 
 /**
  * Decides how long a task waits for the node with its data (the volume's home), and builds the messages that explain what a user can do
@@ -36,7 +36,7 @@ const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id
 
 /** Returns the flag with which `volume release` selects this home; '' if it is the only one. */
 export const nodeFlagFor = (view: View, id: string, copy: VolumeCopy): string =>
-  isSplit(view, id) ? ` --node ${shellWord(nodeWordOf(view, copy))}` : '';
+  isSplit(view, id) ? ` --node ${shellWord(nodeArgumentOf(view, copy))}` : '';
 
 /** Reports whether every node has other replicas' data under this name, so that no move has a target. */
 const hasHomeEverywhere = (view: View, id: string): boolean =>
@@ -65,7 +65,7 @@ function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
   const home = view.get('home', id);
   // A copy that a move may have left on another node comes first.
   if (home && continuationAdvice(view, home, copy)) return '';
-  if (!isSplit(view, id)) return adoptionAdvice(view, volumeWord(id), copy);
+  if (!isSplit(view, id)) return adoptionAdvice(view, volumeDisplayName(id), copy);
   return view.node(copy.nodeId) && namesakesOf(view, copy).length > 0
     ? `if it has joined again with its data, run "docker node rm ${shellWord(copy.nodeId)}". Otherwise `
     : '';
@@ -86,10 +86,10 @@ function hostnameAdvice(view: View, { borrowed, description }: Node): string {
 
 /** Explains why a task cannot run where its volume is, with the remedies. */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
-  const [node, name] = [view.node(copy.nodeId), volumeWord(id)];
+  const [node, name] = [view.node(copy.nodeId), volumeDisplayName(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
-  const replace = waysToReplace(view, id, copy);
-  const move = hasHomeEverywhere(view, id) ? '' : `, or ${wayToMoveCopy(view, id, copy)}`;
+  const replace = replacementAdvice(view, id, copy);
+  const move = hasHomeEverywhere(view, id) ? '' : `, or ${moveCopyAdvice(view, id, copy)}`;
   if (node === undefined)
     return `${where}, which was removed: ${rejoinAdvice(view, id, copy)}${replace}`;
   if (copy.state === 'missing')
@@ -116,20 +116,24 @@ export function claimProblem(
     : problem;
 }
 
-export const wayToMove = (id: string, host = 'NODE', flags = ''): string =>
+export const moveAdvice = (id: string, host = 'NODE', flags = ''): string =>
   isDirectory(id)
-    ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeWord(id))} --node ${shellWord(host)}"`
+    ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeDisplayName(id))} --node ${shellWord(host)}"`
     : `run "natswarm volume move ${shellWord(id)} --to ${shellWord(host)}${flags}"`;
 
 /** Returns `moveAdvice` for one home of a volume that may have several. */
-export const wayToMoveCopy = (view: View, id: string, copy: VolumeCopy): string =>
-  wayToMove(id, 'NODE', isSplit(view, id) ? ` --from ${shellWord(nodeWordOf(view, copy))}` : '');
+export const moveCopyAdvice = (view: View, id: string, copy: VolumeCopy): string =>
+  moveAdvice(
+    id,
+    'NODE',
+    isSplit(view, id) ? ` --from ${shellWord(nodeArgumentOf(view, copy))}` : '',
+  );
 
 /**
  * Returns the advice for the lost volume of a database member whose cluster has a majority. Older data can keep a member from rejoining.
  */
 export const refillAdvice = (id: string): string =>
-  `run "natswarm volume release ${shellWord(volumeWord(id))}", so that the member starts empty and copies its data from the others`;
+  `run "natswarm volume release ${shellWord(volumeDisplayName(id))}", so that the member starts empty and copies its data from the others`;
 
 /** Returns the advice to adopt the same data on another node, if the search has found it there. */
 function continuationAdvice(
@@ -144,15 +148,15 @@ function continuationAdvice(
   if (copy === undefined) return undefined;
   const hosts = listed(copies.map((one) => hostOfCopy(view, one)));
   const condition = other || isNodeUp(view, copy.nodeId) ? '' : ', when that node is back';
-  return `use the copy of its data on ${hosts}, which may be newer, with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(other ? 'NODE' : wordFor(view, copy))}"${condition}`;
+  return `use the copy of its data on ${hosts}, which may be newer, with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(other ? 'NODE' : nodeArgumentFor(view, copy))}"${condition}`;
 }
 
 /**
  * Returns advice on replacing a volume's unavailable data: adopting another copy, restoring it, or starting empty.
  * @param lost the home to replace, if the volume may have several
  */
-export function waysToReplace(view: View, id: string, lost?: VolumeCopy): string {
-  const [home, name] = [view.get('home', id), volumeWord(id)];
+export function replacementAdvice(view: View, id: string, lost?: VolumeCopy): string {
+  const [home, name] = [view.get('home', id), volumeDisplayName(id)];
   const outdated = homesOf(home).find(isOutdatedCopy);
   if (outdated) return `choose its data: ${outdatedProblem(view, id, outdated)}`;
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));

@@ -2,7 +2,7 @@
 import type { DataSummary } from '../../model/volume-home.ts';
 import { shellWord } from '../../common/shell.ts';
 import { bytes, utcTime } from '../../common/words.ts';
-import { volumeWord } from './directories.ts';
+import { volumeDisplayName } from './directories.ts';
 
 /** The fields of a copy that are known. */
 interface DescribedCopy extends Partial<DataSummary> {
@@ -25,7 +25,7 @@ export function occupiedTargetText(
   target: DescribedCopy,
   source: DescribedCopy | undefined,
 ): string {
-  const word = volumeWord(volume);
+  const word = volumeDisplayName(volume);
   const incoming = source
     ? ` The copy on ${source.hostname ?? 'the source'} (${summaryText(source)}) would replace it. A newer copy may be one that a service has started empty.`
     : '';

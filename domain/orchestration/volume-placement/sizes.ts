@@ -10,7 +10,15 @@ import { withBlanks } from './blank.ts';
 import { ownClaimsOf, presentUsers, slotsMounting, tasksUsing, userNameOf } from './claims.ts';
 import { copiesIn, copyOn, newCopy, putHome, recordOf } from './copies.ts';
 import { isRequired } from './expectations.ts';
-import { acknowledged, continued, deleted, marked, seen, shared, vanished } from './lifecycle.ts';
+import {
+  acknowledged,
+  continued,
+  deleted,
+  marked,
+  withObservation,
+  shared,
+  vanished,
+} from './lifecycle.ts';
 import { continuingTask, isUnknownMove, lastMoveOf } from './marks.ts';
 
 /**
@@ -22,7 +30,7 @@ import { continuingTask, isUnknownMove, lastMoveOf } from './marks.ts';
 export type Reports = (copy: VolumeCopy) => Observation | undefined;
 
 /** Applies the nodes' reports on a volume, and forgets a record that has long been without copies. */
-export function measured(
+export function planMeasurement(
   view: View,
   home: VolumeHome,
   reportOf: Reports,
@@ -32,9 +40,9 @@ export function measured(
   const live = copiesIn(home, 'live');
   if (live.length > 0 && live.every((copy) => reportOf(copy)?.size === 'shared'))
     return [putHome(shared(home))];
-  const next = withBlanks(view, observed(view, home, reportOf, now), reportOf, now);
+  const next = withBlanks(view, withReports(view, home, reportOf, now), reportOf, now);
   const ageMs = now - home.meta.updatedAt;
-  if (next.copies.length > 0 || ageMs <= limits.emptyHomeKeptMs)
+  if (next.copies.length > 0 || ageMs <= limits.emptyHomeRetentionMs)
     return next === home ? [] : [putHome(next)];
   const removal: readonly Change[] = [{ op: 'delete', kind: 'home', id: home.id }];
   // the marks of deleted volumes must not keep new volumes from being tracked
@@ -42,11 +50,11 @@ export function measured(
   // the results of its backups and tests would be reported for as long as they stay
   const mark: Home = { id: home.id, copies: [], wasDeleted: true };
   if (!sameData(recordOf(home), mark)) return [putHome(mark)];
-  return ageMs > limits.deletedHomeKeptMs ? removal : [];
+  return ageMs > limits.deletedHomeRetentionMs ? removal : [];
 }
 
 /** Returns the record with the reports applied, or the same object if they change nothing. */
-export function observed(view: View, before: Home, reportOf: Reports, now: number): Home {
+export function withReports(view: View, before: Home, reportOf: Reports, now: number): Home {
   let home = before;
   for (const old of before.copies) {
     const copy = home.copies.find((one) => isSameCopy(one, old)) ?? old;
@@ -63,7 +71,7 @@ function withReport(
   now: number,
 ): Home {
   if (report !== undefined && !isAbsent(view, home, copy, report, now))
-    return withMark(view, seen(home, copy, report, now), copy, report);
+    return withMark(view, withObservation(home, copy, report, now), copy, report);
   const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
   if (report === undefined && !isRemoved) return home;
   if (!isNeeded(view, home, copy)) return deleted(home, copy);

@@ -60,7 +60,7 @@ export const routeLabel = (name: string, option: Option): string =>
   httpLabels[option].replace(prefix, name ? `${prefix}${name}.` : prefix);
 
 /** Returns all valid labels of the named route that a label belongs to, or undefined if the label names no route. */
-export function labelsBeside(label: string): readonly string[] | undefined {
+export function labelsOfSameRoute(label: string): readonly string[] | undefined {
   const name = namedForm.exec(label.toLowerCase())?.[1];
   return name
     ? (Object.keys(httpLabels) as Option[]).map((one) => routeLabel(name, one))

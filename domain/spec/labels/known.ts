@@ -1,6 +1,6 @@
 /** The labels with settings. Misspelled ones are refused, because a nightly job without its schedule would run at once. */
 import type { Labels, ServiceSpec } from '../../model/spec.ts';
-import { meant, nearest } from '../../common/nearest.ts';
+import { suggestionOrChoices, nearest } from '../../common/nearest.ts';
 import { satisfiesLabel } from '../constraint.ts';
 import { accessLabels } from './access.ts';
 import { backupLabels } from './backup.ts';
@@ -14,7 +14,7 @@ import { envSecretsLabel } from '../env-secrets.ts';
 import { invalid } from '../faults.ts';
 import { dispatchLabels, jobTemplateLabels } from '../job-template.ts';
 import { outageGraceLabel } from './outage.ts';
-import { httpLabels, labelsBeside, withoutRouteName } from './http.ts';
+import { httpLabels, labelsOfSameRoute, withoutRouteName } from './http.ts';
 import { jobLabels } from './job.ts';
 import { labelDescriptions } from './descriptions.ts';
 import { placementLabel, priorityLabel, startLabel, zoneLabel } from './read.ts';
@@ -81,7 +81,7 @@ const hints: Readonly<Record<Holder, string>> = {
 };
 
 /** Reports whether a label has natswarm's prefix, or is within two edits of a known label: `natswam.schedule`, `natswarm-schedule`. */
-const isOurs = (name: string): boolean =>
+const resemblesOwnLabel = (name: string): boolean =>
   /^\s*natswarm\./i.test(name) || nearest(name, all, 2) !== undefined;
 
 /**
@@ -92,14 +92,14 @@ export function checkLabelNames(holder: Holder, labels: Labels, before: Labels =
   const own: readonly string[] = knownLabels[holder];
   for (const name of Object.keys(labels)) {
     const plain = withoutRouteName(name);
-    if (own.includes(plain) || Object.hasOwn(before, name) || !isOurs(name)) continue;
+    if (own.includes(plain) || Object.hasOwn(before, name) || !resemblesOwnLabel(name)) continue;
     const right = holders
       .filter((one) => (knownLabels[one] as readonly string[]).includes(plain))
       .map((one) => `the ${one}'s${hints[one]}`);
     if (right.length > 0) throw invalid(`label ${name} is ${right.join('; or ')}`);
     const hint =
       own.length > 0
-        ? meant(name, labelsBeside(name) ?? own)
+        ? suggestionOrChoices(name, labelsOfSameRoute(name) ?? own)
         : `: a ${holder} has none that begin with natswarm`;
     throw invalid(`unknown label ${name}${hint}`);
   }

@@ -21,7 +21,7 @@ export type Publishing = Required<Pick<ServiceRow, 'hidesClients' | 'prefersLoca
 
 /** A valid interface name of Linux; a value that looks like an address must be one. */
 const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
-const isPlace = (text: string): boolean =>
+const isBindTarget = (text: string): boolean =>
   ipv4Number(text) !== undefined || interfaceName.test(text);
 
 /** Returns the address or interface to which each individually bound port is published, by a key such as `8181/tcp`. */
@@ -30,29 +30,29 @@ export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
     labelOf(labels, names.bindPorts)
       ?.split(',')
       .map((entry) => {
-        const [, port = '', protocol = 'tcp', place = ''] =
+        const [, port = '', protocol = 'tcp', bindTarget = ''] =
           /^([1-9]\d{0,4})(?:\/(tcp|udp|sctp))?=(.*)$/.exec(entry.trim()) ?? [];
-        return [`${port}/${protocol}`, place];
+        return [`${port}/${protocol}`, bindTarget];
       }),
   );
 
 export function checkPublishLabels(labels: Labels): void {
-  if (![...portBindingsIn(labels).values()].every(isPlace))
+  if (![...portBindingsIn(labels).values()].every(isBindTarget))
     throw invalid(`label ${names.bindPorts} must be a list such as 8181=127.0.0.1,53/udp=eth1`);
   for (const name of [names.hidesClients, names.prefersLocal, names.takesOver])
     checkBooleanLabel(labels, name);
-  const place = labelOf(labels, names.bind);
-  if (place !== undefined && !isPlace(place))
+  const bindTarget = labelOf(labels, names.bind);
+  if (bindTarget !== undefined && !isBindTarget(bindTarget))
     throw invalid(`label ${names.bind} must be an IPv4 address or the name of a network interface`);
 }
 
 /** Returns how a service's ports are published. It ignores invalid values, which earlier versions may have stored. */
 export function publishingOf(labels: Labels): Publishing {
-  const place = labelOf(labels, names.bind);
+  const bindTarget = labelOf(labels, names.bind);
   return {
     hidesClients: labelOf(labels, names.hidesClients) === 'true',
     prefersLocal: labelOf(labels, names.prefersLocal) === 'true',
-    ...(place !== undefined && isPlace(place) && { bind: place }),
+    ...(bindTarget !== undefined && isBindTarget(bindTarget) && { bind: bindTarget }),
     ...(labelOf(labels, names.takesOver) === 'true' && { takesOver: true }),
   };
 }
@@ -67,7 +67,7 @@ export function splitByBinding(
     bindings.get(`${port.PublishedPort}/${port.Protocol}`) ?? '';
   const boundPorts = all
     .map((port) => ({ ...port, bind: bindOf(port) }))
-    .filter(({ bind }) => isPlace(bind));
+    .filter(({ bind }) => isBindTarget(bind));
   return {
     ports: all.filter((port) => bindOf(port) === ''),
     ...(boundPorts.length > 0 && { boundPorts }),

@@ -22,32 +22,32 @@ export function checkBooleanLabel(labels: Labels, name: string): void {
 /** The placement strategy of a service, from a label, because Docker's spec has no field for it. */
 export const placementLabel = 'natswarm.placement';
 /** `pack` prefers nodes with many tasks, so that others stay empty; `use` those whose real load is low. */
-const ways = ['spread', 'pack', 'use'] as const;
+const strategies = ['spread', 'pack', 'use'] as const;
 
 /** Returns a service's placement strategy. An unknown one, which an earlier version may have accepted, counts as `spread`. */
-export const placementOf = (labels: Labels): (typeof ways)[number] => {
-  const way = wordOf(labels, placementLabel);
-  return ways.find((one) => one === way) ?? 'spread';
+export const placementOf = (labels: Labels): (typeof strategies)[number] => {
+  const strategy = wordOf(labels, placementLabel);
+  return strategies.find((one) => one === strategy) ?? 'spread';
 };
 
 export function checkPlacementLabel(labels: Labels): void {
   if (placementOf(labels) !== (wordOf(labels, placementLabel) ?? 'spread'))
-    throw invalid(`label ${placementLabel} must be one of ${ways.join(', ')}`);
+    throw invalid(`label ${placementLabel} must be one of ${strategies.join(', ')}`);
 }
 
 /** The priority of a service's tasks, from a label, because Docker's spec has no field for it. */
 export const priorityLabel = 'natswarm.priority';
-const form = /^[+-]?\d{1,3}$/;
+const priorityPattern = /^[+-]?\d{1,3}$/;
 
 /** Returns a service's priority, which is 0 by default. Tasks of a higher priority may preempt those of a lower one. */
 export const priorityOf = (labels: Labels): number => {
   const value = labelOf(labels, priorityLabel) ?? '';
-  return form.test(value) ? Number(value) : 0;
+  return priorityPattern.test(value) ? Number(value) : 0;
 };
 
 export function checkPriorityLabel(labels: Labels): void {
   const value = labelOf(labels, priorityLabel);
-  if (value !== undefined && !form.test(value))
+  if (value !== undefined && !priorityPattern.test(value))
     throw invalid(`label ${priorityLabel} must be a whole number from -999 to 999`);
 }
 

@@ -5,7 +5,7 @@ import { usesMesh } from '../../model/ports.ts';
 import type { Labels, ServiceSpec, TaskSpec } from '../../model/spec.ts';
 import { shortenedInTests } from '../../common/test-waits.ts';
 import { invalid } from '../faults.ts';
-import { figureIn } from '../figure.ts';
+import { metricValueIn } from '../custom-metric.ts';
 import { labelOf } from './read.ts';
 import { type ProbeUrl, probeUrlIn } from '../probe-url.ts';
 
@@ -85,13 +85,13 @@ export function loadSourceOf(labels: Labels): LoadSource | undefined {
 }
 
 /** Reports whether a bus client pushes the service's custom metric, instead of nodes querying a URL for it. */
-export const takesSentLoad = (labels: Labels): boolean =>
+export const takesPushedMetric = (labels: Labels): boolean =>
   labelOf(labels, names.target) !== undefined && labelOf(labels, names.url) === undefined;
 
 function loadTargetOf(labels: Labels): ScaleTarget | undefined {
   const source = loadSourceOf(labels);
-  const reserved = figureIn(labelOf(labels, names.target) ?? '', undefined) ?? 0;
-  if ((source === undefined && !takesSentLoad(labels)) || reserved <= 0) return undefined;
+  const reserved = metricValueIn(labelOf(labels, names.target) ?? '', undefined) ?? 0;
+  if ((source === undefined && !takesPushedMetric(labels)) || reserved <= 0) return undefined;
   return { measure: 'load', share: 1, reserved, isOfService: source?.ownPort === undefined };
 }
 

@@ -1,7 +1,7 @@
 /** Evaluates a parsed template, by the rules and with the error texts of Go's text/template. */
 import { quote } from '../go-text.ts';
 import type { TemplateBudget } from './budget.ts';
-import { Expressions, type Means } from './expressions.ts';
+import { Expressions, type EvaluationResources } from './expressions.ts';
 import { sprint } from './format.ts';
 import type { Branch, List, Pipeline, Statement, TemplateSet } from './nodes.ts';
 import { type Any, indirect, isTrue, sortedEntries, string, type Value } from './value.ts';
@@ -22,12 +22,12 @@ export class Evaluation {
   #out = '';
 
   /** Prepares the evaluation of the template called `name`, which may call the other `templates`. */
-  constructor(templates: TemplateSet, name: string, data: Value, means: Means) {
+  constructor(templates: TemplateSet, name: string, data: Value, resources: EvaluationResources) {
     this.#templates = templates;
     this.#name = name;
     this.#data = data;
-    this.#budget = means.budget;
-    this.#expressions = new Expressions(name, data, means);
+    this.#budget = resources.budget;
+    this.#expressions = new Expressions(name, data, resources);
   }
 
   run(): string {

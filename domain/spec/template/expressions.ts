@@ -11,7 +11,7 @@ const nothing = Symbol('nothing');
 type Piped = Any | typeof nothing;
 
 /** What an evaluation may use. */
-export interface Means {
+export interface EvaluationResources {
   readonly budget: TemplateBudget;
   readonly functions: Functions;
 }
@@ -25,7 +25,7 @@ export class Expressions {
   readonly #budget: TemplateBudget;
   readonly #functions: Functions;
 
-  constructor(template: string, data: Value, { budget, functions }: Means) {
+  constructor(template: string, data: Value, { budget, functions }: EvaluationResources) {
     this.template = template;
     this.variables = [{ name: '$', value: data }];
     this.#budget = budget;

@@ -53,7 +53,7 @@ class Arguments {
   }
 
   /** Applies an explicit index: `[n]` makes argument n the next one. */
-  go(index: string): void {
+  selectIndex(index: string): void {
     if (index === '') return;
     this.#isReordered = true;
     const number = /^\[(\d+)\]$/.exec(index)?.[1];
@@ -86,15 +86,15 @@ const bounded = (size: number): number =>
   Math.abs(size) <= limits.templatePaddingMax ? size : Number.NaN;
 
 /** Formats one directive with its arguments. */
-function directed(match: readonly (string | undefined)[], args: Arguments): string {
+function formatDirective(match: readonly (string | undefined)[], args: Arguments): string {
   const [, flags = '', first = '', wide, point, second = '', precise, third = '', verb = ''] =
     match;
   args.begin();
-  args.go(first);
+  args.selectIndex(first);
   const width = wide === undefined ? undefined : sizeOf(wide, args);
-  args.go(second);
+  args.selectIndex(second);
   const precision = precise === undefined ? undefined : sizeOf(precise, args);
-  args.go(third);
+  args.selectIndex(third);
   const bad =
     (Number.isNaN(width) ? '%!(BADWIDTH)' : '') + (Number.isNaN(precision) ? '%!(BADPREC)' : '');
   if (verb === '') return `${bad}%!(NOVERB)`;
@@ -118,7 +118,7 @@ export function sprintf(template: string, values: readonly (Value | Nil)[]): str
   let at = 0;
   for (const match of template.matchAll(directive)) {
     out.add(template.slice(at, match.index));
-    out.add(directed(match, args));
+    out.add(formatDirective(match, args));
     at = match.index + match[0].length;
   }
   out.add(template.slice(at));

@@ -85,13 +85,14 @@ export function expandTemplate(
     const templates = new Parser(source, functions).run(name);
     return new Evaluation(templates, name, valueOf(data), { budget, functions }).run();
   } catch (error) {
-    if (error instanceof TemplateError) throw invalid(`template: ${name}:${placed(error, source)}`);
+    if (error instanceof TemplateError)
+      throw invalid(`template: ${name}:${messageWithPosition(error, source)}`);
     throw error;
   }
 }
 
 /** Returns an error's message with its position, as Go prints it. Columns are counted in bytes from the start of the line. */
-function placed({ where, message }: TemplateError, source: string): string {
+function messageWithPosition({ where, message }: TemplateError, source: string): string {
   if (where === undefined) return `1: ${message}`;
   if ('line' in where) return `${where.line}: ${message}`;
   const lines = source.slice(0, where.at).split('\n');

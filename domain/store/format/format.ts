@@ -19,7 +19,7 @@ export interface Format {
 }
 
 /** The version of data from before formats had versions. */
-export const versionBefore = 0;
+export const unversioned = 0;
 
 /** Upgrades content to the present version. Throws `Incompatible` for an unknown version. */
 export function upgraded<T extends object>(format: Format, version: number, content: T): T {

@@ -1,4 +1,4 @@
-import { type Format, versionBefore } from './format.ts';
+import { type Format, unversioned } from './format.ts';
 
 /** Records of the state log, which have had versions from the beginning. */
 export const recordFormat: Format = { what: 'record of the log', version: 1, upgrades: {} };
@@ -7,7 +7,7 @@ export const checkpointFormat: Format = {
   what: 'checkpoint',
   version: 1,
   // in older ones, tasks may contain their whole template
-  upgrades: { [versionBefore]: (old) => ('templates' in old ? {} : { templates: [] }) },
+  upgrades: { [unversioned]: (old) => ('templates' in old ? {} : { templates: [] }) },
 };
 
 export const journalFormat: Format = { what: 'journal', version: 1, upgrades: {} };
@@ -19,5 +19,5 @@ export const backupFormat: Format = { what: 'backup', version: 1, upgrades: {} }
 export const wireFormat: Format = {
   what: 'hello',
   version: 1,
-  upgrades: { [versionBefore]: () => ({}) },
+  upgrades: { [unversioned]: () => ({}) },
 };

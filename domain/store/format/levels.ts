@@ -23,21 +23,21 @@ export const isBelowFloor = (holder: Parameters<typeof levelOf>[0]): boolean =>
   levelOf(holder) < floorLevel;
 
 /** The level of versions that did not have levels. */
-export const levelBefore = 0;
+export const levelOfUnversioned = 0;
 
 export const levelOf = (
   holder: { readonly featureLevel?: number | undefined } | undefined,
-): number => holder?.featureLevel ?? levelBefore;
+): number => holder?.featureLevel ?? levelOfUnversioned;
 
 /** Throws `Incompatible` if the cluster's level is above `own`, the highest one that this manager supports. */
 export function requireLevel(
   cluster: Pick<Cluster, 'featureLevel'> | undefined,
   own: number,
 ): void {
-  if (levelOf(cluster) > own) throw tooLow(levelOf(cluster), own);
+  if (levelOf(cluster) > own) throw levelTooLowError(levelOf(cluster), own);
 }
 
-export const tooLow = (cluster: number, own: number): Incompatible =>
+export const levelTooLowError = (cluster: number, own: number): Incompatible =>
   new Incompatible(levelText(cluster, own));
 
 export const levelText = (cluster: number, own: number): string =>

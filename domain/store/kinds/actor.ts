@@ -2,7 +2,7 @@ import type { Stored } from '../../model/objects.ts';
 import { kindRow } from './kind.ts';
 
 /** State that the cluster stores for an actor of a client. */
-export interface KeptActor extends Stored {
+export interface PersistedActor extends Stored {
   /** The client's ID and the actor's name, as `persistedActorId` joins them. */
   readonly id: string;
   readonly client: string;
@@ -10,9 +10,9 @@ export interface KeptActor extends Stored {
   readonly state: string;
 }
 
-export const keptActorId = (client: string, name: string): string => `${client}/${name}`;
+export const persistedActorId = (client: string, name: string): string => `${client}/${name}`;
 
-export const actorKind = kindRow<KeptActor>()({
+export const actorKind = kindRow<PersistedActor>()({
   hasVersionOfSpec: false,
   indexes: { client: ({ client }) => client },
 });

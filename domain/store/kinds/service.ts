@@ -1,5 +1,5 @@
 import type { Service } from '../../model/objects.ts';
-import { isMeshPort, isOpen, portKey } from '../../model/ports.ts';
+import { isMeshPort, needsPublishedPort, portKey } from '../../model/ports.ts';
 import type { NetworkAttachmentConfig, PortConfig, TaskSpec } from '../../model/spec.ts';
 import { volumesSavedBy } from '../../spec/labels/backup.ts';
 import { hasClientLabel } from '../../spec/labels/client.ts';
@@ -17,7 +17,7 @@ export const serviceKind = kindRow<Service>()({
     /** Every port that it publishes or should publish, as `tcp/8080`. */
     port: ({ spec, endpoint }) =>
       [...portsIn(spec.EndpointSpec?.Ports), ...portsIn(endpoint?.ports)]
-        .filter((port) => !isOpen(port))
+        .filter((port) => !needsPublishedPort(port))
         .map(portKey),
     network: ({ spec }) =>
       listIn<NetworkAttachmentConfig>(

@@ -87,7 +87,7 @@ export function withJobSettings(
 }
 
 /** Returns the spec with `ForceUpdate` incremented, so that an update to it runs the job immediately. */
-export const forced = (spec: ServiceSpec): ServiceSpec => ({
+export const withForcedRun = (spec: ServiceSpec): ServiceSpec => ({
   ...spec,
   TaskTemplate: { ...spec.TaskTemplate, ForceUpdate: spec.TaskTemplate.ForceUpdate + 1 },
 });

@@ -2,7 +2,7 @@ import { daemonFault } from '../../common/errors.ts';
 import { dataText } from '../../model/dependency.ts';
 import type { Service, Task } from '../../model/objects.ts';
 import { isManagedJob, recoveryOf } from '../../model/recovery.ts';
-import { endedItself, isHere } from '../../model/task-phase.ts';
+import { endedItself, isLiveOnNode } from '../../model/task-phase.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { resticSettings } from '../../spec/restic-settings.ts';
 import { never, scheduleOf } from '../../spec/labels/schedule.ts';
@@ -12,7 +12,10 @@ import type { View } from '../../store/view.ts';
 import { isTerminal, isWanted } from '../../common/task-state.ts';
 import { backupJobsOf, repositoryOf } from '../../orchestration/volume-placement/backup-terms.ts';
 import { copyOn } from '../../orchestration/volume-placement/copies.ts';
-import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeDisplayName,
+} from '../../orchestration/volume-placement/directories.ts';
 import { historyBegun } from '../../orchestration/volume-placement/lifecycle.ts';
 
 /** Returns the volume's backup job that a user created, as opposed to one that recovery manages. */
@@ -51,7 +54,7 @@ export const consentAdvice = 'run "natswarm recovery enable" again to include di
 export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
   backupTasksOf(view, volume).some(
     (task) =>
-      isHere(task) &&
+      isLiveOnNode(task) &&
       task.desired !== 'ready' &&
       isNodeUp(view, task.nodeId) &&
       !task.backup?.skipsRetention,
@@ -90,7 +93,7 @@ export function secretOfBackups(view: View, volume: string, given: string): stri
   if (secret) return secret;
   throw daemonFault(
     'FailedPrecondition',
-    `volume ${volumeWord(volume)} has no backup job: name the secret with its repository (--secret)`,
+    `volume ${volumeDisplayName(volume)} has no backup job: name the secret with its repository (--secret)`,
   );
 }
 
@@ -112,7 +115,7 @@ export function backupFailureOf(view: View, volume: string): string | undefined 
 }
 
 /** Returns the warning of the volume's last complete backup, unless a later one has failed. */
-export const backupRemarkOf = (view: View, { id, backup }: Home): string | undefined =>
+export const lastBackupWarningOf = (view: View, { id, backup }: Home): string | undefined =>
   backup?.warning && backupFailureOf(view, id) === undefined ? backup.warning : undefined;
 
 function backedUp(view: View, home: Home, task: Task): Home {

@@ -87,7 +87,7 @@ export const firstPassOf = (
   stored.find((one) => parts.includes(one.id) && hasTag(one, snapshotTags.firstPass));
 
 /** Returns the snapshots that incomplete runs left behind, oldest first. */
-function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
+function leftoversIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[] {
   const completed = new Set(completeSnapshots(stored).flatMap(({ parts }) => parts));
   return stored
     .filter((one) => hasTag(one, 'run') && !completed.has(one.id))
@@ -96,7 +96,7 @@ function remainsIn(stored: readonly StoredSnapshot[]): readonly StoredSnapshot[]
 
 /** Returns the complete snapshots and the first passes of failed runs, oldest first. */
 export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
-  const inconsistent = remainsIn(stored)
+  const inconsistent = leftoversIn(stored)
     .filter((one) => hasTag(one, snapshotTags.firstPass))
     .map(
       (one): Snapshot => ({
@@ -109,16 +109,18 @@ export function listedSnapshots(stored: readonly StoredSnapshot[]): readonly Sna
   return [...completeSnapshots(stored), ...inconsistent].sort((a, b) => a.at - b.at);
 }
 
-const inconsistentKept = 3;
+const inconsistentRetained = 3;
 
 /** Returns the IDs of failed runs' snapshots to forget before a run, so that repeated failures do not fill the repository. */
-export function surplusRemains(
+export function surplusLeftovers(
   stored: readonly StoredSnapshot[],
   dataId: string,
 ): readonly string[] {
-  const own = remainsIn(stored).filter((one) => identityOf(one) === dataId);
-  const oldestKept = own.filter((one) => hasTag(one, snapshotTags.firstPass)).at(-inconsistentKept);
-  return own.filter(({ at }) => at < (oldestKept?.at ?? 0)).map(({ id }) => id);
+  const own = leftoversIn(stored).filter((one) => identityOf(one) === dataId);
+  const oldestRetained = own
+    .filter((one) => hasTag(one, snapshotTags.firstPass))
+    .at(-inconsistentRetained);
+  return own.filter(({ at }) => at < (oldestRetained?.at ?? 0)).map(({ id }) => id);
 }
 
 /**
@@ -202,14 +204,16 @@ export function expiredSnapshots(
   if (latest === undefined) return [];
   const own = all.filter(({ history }) => history === latest.history);
   const groups = [...Map.groupBy(own, kindOf).values()];
-  const kept = [
+  const retainedSnapshots = [
     latest,
     ...own.filter(({ id }) => id === verified),
     ...groups.flatMap((group) => retained(group, keep)),
   ];
-  const needed = new Set([...kept, firstPassOf(stored, latest) ?? latest].map(({ id }) => id));
+  const needed = new Set(
+    [...retainedSnapshots, firstPassOf(stored, latest) ?? latest].map(({ id }) => id),
+  );
   const byId = new Map(stored.map((one) => [one.id, one]));
-  for (const { id, parts } of kept)
+  for (const { id, parts } of retainedSnapshots)
     if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))
       for (const part of parts)
         if (hasTag(byId.get(part) ?? latest, snapshotTags.receipt)) needed.add(part);

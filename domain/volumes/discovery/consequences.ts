@@ -11,7 +11,7 @@ import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
 import { claimsOf } from '../../orchestration/volume-placement/claims.ts';
 import { copiesIn } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import {
   bounded,
   holdsData,
@@ -37,11 +37,11 @@ const byRisk = (homes: readonly Home[]): readonly Home[] =>
   homes.toSorted((a, b) => (a.lastBackupAt ?? 0) - (b.lastBackupAt ?? 0));
 
 /** A part of a command's result; empty if there is nothing to report. */
-interface Warned {
+interface WithWarnings {
   readonly warnings?: readonly string[];
 }
 
-function warned(find: () => readonly Notice[]): Warned {
+function warningsFrom(find: () => readonly Notice[]): WithWarnings {
   try {
     const warnings = bounded(find(), warningsMax).map(
       ({ name, what, remedy }) => `${name} ${what}: ${remedy}`,
@@ -77,8 +77,8 @@ export const nodeWarnings = (
   nodeId: string,
   condition: NodeCondition | undefined,
   isEmptied = condition === 'removed',
-): Warned =>
-  warned(() => {
+): WithWarnings =>
+  warningsFrom(() => {
     if (condition === undefined) return [];
     const leaving = condition === 'drained' ? unpinnedOn(view, nodeId) : undefined;
     const ofVolumes = byRisk([...view.list('home')]).flatMap((home) => {
@@ -103,8 +103,8 @@ const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
       .flatMap(({ name, isPinned }) => (isPinned ? [] : name)),
   );
 
-export const serviceRemovalWarnings = (view: View, service: Service): Warned =>
-  warned(() => {
+export const serviceRemovalWarnings = (view: View, service: Service): WithWarnings =>
+  warningsFrom(() => {
     const { Name, TaskTemplate } = service.spec;
     if (isManagedJob(service)) {
       const remedy = 'to exclude a volume, give it the label natswarm.backup=none';
@@ -165,7 +165,7 @@ export function nodeLossNote(view: View, nodeId: string): string {
 export function refillNote(view: View, nodeId: string): string | undefined {
   const names = [...view.list('home')]
     .filter((home) => dependsOn(home, nodeId) && canRefill(view, home.id))
-    .map(({ id }) => volumeWord(id));
+    .map(({ id }) => volumeDisplayName(id));
   return names.length === 0
     ? undefined
     : `If ${hostOfNode(view, nodeId)} is lost, first run "natswarm volume release VOLUME" for ${names.length > 1 ? 'each of ' : ''}${listed(names, 10)}: a member of a replicated database starts empty, and copies its data from the others.`;

@@ -23,7 +23,7 @@ import {
   holdsNoData,
   isDirectory,
   pathOfDirectory,
-  volumeWord,
+  volumeDisplayName,
 } from '../../orchestration/volume-placement/directories.ts';
 import { utcTime } from '../../common/words.ts';
 import { isRequired } from '../../orchestration/volume-placement/expectations.ts';
@@ -61,7 +61,7 @@ export const reportOn = (reports: PathReports, nodeId: string, path: string) =>
 
 /** Returns whether a tracked directory is `missing` or was `replaced` on a node, or undefined if neither is known. */
 export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: VolumeCopy) {
-  const report = reportOn(reports, nodeId, volumeWord(id));
+  const report = reportOn(reports, nodeId, volumeDisplayName(id));
   if (report) return report.fate;
   return isDirectory(id) && state === 'missing' ? state : undefined;
 }
@@ -121,19 +121,19 @@ function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
     .some((task) => check.isDirty(task, view.node(nodeId)));
 }
 
-const wayBack = ({ id, lastBackupAt }: Home, flags = ''): string =>
-  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeWord(id))}${flags}"`}`;
+const restoreAdvice = ({ id, lastBackupAt }: Home, flags = ''): string =>
+  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeDisplayName(id))}${flags}"`}`;
 
 /**
  * Returns the warning about a replaced directory. The new directory has files, so the advice omits `--overwrite`: without it, the restore
  * first shows both copies.
  */
 const replacedText = (view: View, home: Home, copy: VolumeCopy): string =>
-  `${volumeWord(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${wayBack(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
+  `${volumeDisplayName(home.id)} was replaced on node ${hostOfCopy(view, copy)}, for example by a new checkout, so new tasks do not see what was written to the old one. Unless you have copied it, ${restoreAdvice(home)}${home.lastBackupAt === undefined ? '' : ', with --snapshot if a backup has run since'}. If the service only reads it, mount it with ":ro"`;
 
 function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy): string {
-  const path = volumeWord(home.id);
-  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${wayBack(home, ' --overwrite')}. To start empty, run "natswarm volume release ${shellWord(path)}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
+  const path = volumeDisplayName(home.id);
+  return `${path} is missing or empty on node ${hostOfCopy(view, copy)}, and a new task of ${spec.Name} cannot start without its data: ${restoreAdvice(home, ' --overwrite')}. To start empty, run "natswarm volume release ${shellWord(path)}". If it never needs a backup, keep an empty directory there, and add "${path}=none" to the label ${directoriesLabel}`;
 }
 
 type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;

@@ -147,11 +147,11 @@ function withUse(
     one.nodeId === nodeId
       ? isSame(one) && storage === 'other'
       : one.slot === slot && overlaps(one.path, path);
-  const kept = records.filter((one) => !isSuperseded(one));
-  if (storage !== 'local' || kept.some(isSame)) return kept;
+  const remaining = records.filter((one) => !isSuperseded(one));
+  if (storage !== 'local' || remaining.some(isSame)) return remaining;
   const isOpen = awaitsStart(task) && levelOf(view.cluster()) >= firstStartLevel;
   const record = { slot, path, nodeId, hostname: hostOfNode(view, nodeId) };
-  return [...kept, isOpen ? { ...record, firstTask: id } : record];
+  return [...remaining, isOpen ? { ...record, firstTask: id } : record];
 }
 
 /** Limits the number of records. It drops the oldest records that no task uses, and then the newest of the others. */

@@ -40,6 +40,6 @@ export function reviewVolumes(
     if (condition === undefined) return leftovers.ofJob(job, home);
     return isReported(home.id, job.id) ? [] : strandedJob(view, job, home, copy, condition);
   });
-  const kept = homes.flatMap((home) => leftovers.ofVolume(home));
-  return bounded([...stranded, ...jobs, ...kept], noticesMax);
+  const ofRemovedServices = homes.flatMap((home) => leftovers.ofVolume(home));
+  return bounded([...stranded, ...jobs, ...ofRemovedServices], noticesMax);
 }

@@ -18,7 +18,7 @@ import { copyOn, putHome } from '../../orchestration/volume-placement/copies.ts'
 import { isDirectory } from '../../orchestration/volume-placement/directories.ts';
 import { overlaps, writtenPathsOf } from '../../orchestration/volume-placement/host-paths.ts';
 import { hasInterchangeableReplicas } from '../../orchestration/volume-placement/interchangeable.ts';
-import { dispensed } from '../../orchestration/volume-placement/lifecycle.ts';
+import { withScaledAway } from '../../orchestration/volume-placement/lifecycle.ts';
 
 function isScaledAway(view: View, service: Service | undefined, slot: number): boolean {
   if (service === undefined || slot <= Math.max(1, replicasOf(service))) return false;
@@ -35,7 +35,7 @@ export function unpinScaledAway(view: View, nodeId: string): readonly Change[] {
     const users = copy?.users.filter((user) =>
       isScaledAway(view, serviceOfUser(view, user), slotOfUser(user)),
     );
-    return copy && users?.length ? putHome(dispensed(home, copy, users)) : [];
+    return copy && users?.length ? putHome(withScaledAway(home, copy, users)) : [];
   });
   const paths = [...view.list('hostPaths')].flatMap(({ id, paths: before }) => {
     const after = before.map((one) =>

@@ -2,7 +2,7 @@ import { backupEnded } from '../backups/backup.ts';
 import { limits } from '../../common/limits.ts';
 import { isGlobal, isJob } from '../../model/mode.ts';
 import type { Task } from '../../model/objects.ts';
-import { awaitsStart, endedUnstarted, isHere, isWaiting } from '../../model/task-phase.ts';
+import { awaitsStart, endedUnstarted, isLiveOnNode, isWaiting } from '../../model/task-phase.ts';
 import type { VolumeCopy } from '../../model/volume-home.ts';
 import { lacksSourceVolume } from '../../orchestration/scheduler/volumes-from.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
@@ -35,11 +35,14 @@ import { HomeDrafts } from '../../orchestration/volume-placement/drafts.ts';
 import {
   needsSurvey,
   stopsUsers,
-  volumesAround,
+  volumesForPlacement,
 } from '../../orchestration/volume-placement/homes.ts';
-import { isUnnamedIn, keptPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
 import {
-  awaiting,
+  hasUnnamedVolume,
+  persistentPathsOf,
+} from '../../orchestration/volume-placement/kept-paths.ts';
+import {
+  withFirstTasks,
   confirmed,
   discovered,
   diverged,
@@ -81,7 +84,7 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
     if (service === undefined) continue;
     const backup = backupPlanOf(task.spec);
     const runsEverywhere = isGlobal(service) && !isJob(service);
-    if (runsEverywhere && isHere(task) && lacksSourceVolume(view, task)) stopped.push(task);
+    if (runsEverywhere && isLiveOnNode(task) && lacksSourceVolume(view, task)) stopped.push(task);
     if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
     else if (backup === undefined) {
       if (newest.get(userNameOf(view, task)) === task) adopt(view, homes, task);
@@ -106,7 +109,7 @@ function followFirstTasks(view: View, homes: HomeDrafts, name: string): void {
     const tasks = copy.firstTasks.map((id) => view.task(id));
     const isUnstarted = tasks.every((task) => task && (awaitsStart(task) || endedUnstarted(task)));
     const open = tasks.flatMap((task) => (task && awaitsStart(task) ? task.id : []));
-    homes.set(awaiting(home, copy, isUnstarted ? open : undefined));
+    homes.set(withFirstTasks(home, copy, isUnstarted ? open : undefined));
   }
 }
 
@@ -115,7 +118,7 @@ const hasStarted = ({ runningAt, status }: Task): boolean =>
 
 /** Records that a task which ignores homes (policy `any`) runs on the old copy of a moved volume, which has therefore diverged. */
 function noteUntracked(homes: HomeDrafts, task: Task): void {
-  if (!isHere(task)) return;
+  if (!isLiveOnNode(task)) return;
   for (const name of volumeNamesOf(task)) {
     const home = homes.get(name);
     const copy = copyOn(home, task.nodeId);
@@ -135,26 +138,26 @@ const hasSlotRun = (view: View, { serviceId, slot }: Task): boolean =>
  */
 function adopt(view: View, homes: HomeDrafts, task: Task): void {
   const anonymousOf = `${task.serviceId}.${task.slot}`;
-  const room =
+  const capacity =
     limits.anonymousVolumesMax - [...view.where('home', 'anonymousOf', anonymousOf)].length;
-  const added = keptPathsOf(task)
+  const added = persistentPathsOf(task)
     .filter((target) => keepsAnonymousAt(task, target))
     .map((target) => anonymousVolumeName(task, target))
     .filter((name) => isVolumeName(name) && !homes.get(name));
-  for (const name of added.slice(0, room)) {
+  for (const name of added.slice(0, capacity)) {
     const claim = { name, user: slotNameOf(task), isPinned: false };
     homes.set({ id: name, anonymousOf, copies: [] });
     if (hasSlotRun(view, task)) homes.bind(claim, task.nodeId, task.id);
     else homes.place(claim, task.nodeId, task.id);
   }
-  if (isHere(task) && isWanted(task.desired) && !task.displaced)
+  if (isLiveOnNode(task) && isWanted(task.desired) && !task.displaced)
     for (const claim of ownClaimsOf(view, task)) homes.bind(claim, task.nodeId, task.id);
 }
 
 /** Records that the task has started on its volumes, which proves that they exist. */
 function confirm(view: View, homes: HomeDrafts, task: Task, now: number): void {
   for (const { name } of ownClaimsOf(view, task)) {
-    if (isUnnamedIn(task, name)) continue;
+    if (hasUnnamedVolume(task, name)) continue;
     const home = homes.get(name);
     const copy = copyOn(home, task.nodeId);
     // Tasks from before the volume was released prove nothing about the new copy.
@@ -176,7 +179,7 @@ export function surveyDue(
   const names = new Set<string>();
   let isUrgent = false;
   for (const task of tasks.filter(isWaiting))
-    for (const name of volumesAround(view, task)) {
+    for (const name of volumesForPlacement(view, task)) {
       const home = view.get('home', name);
       if (home ? homesOf(home).length > 0 : view.count('home') >= limits.volumeHomesMax) continue;
       names.add(name);

@@ -1,4 +1,4 @@
-import { awaitsConsent, backupRemarkOf, consentAdvice } from '../backups/backup.ts';
+import { awaitsConsent, lastBackupWarningOf, consentAdvice } from '../backups/backup.ts';
 import type { VolumeCopy } from '../../model/volume-home.ts';
 import { shellWord } from '../../common/shell.ts';
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
@@ -18,7 +18,7 @@ import {
   hostOfCopy,
   replacedSets,
 } from '../../orchestration/volume-placement/copies.ts';
-import { volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
 import { exclusiveDataOf } from '../../orchestration/volume-placement/exclusive-data.ts';
 import { listed } from '../../common/words.ts';
 
@@ -58,15 +58,17 @@ export function volumeWarnings(view: View, home: Home): readonly string[] {
     live.flatMap((copy) => presentUsers(view, home.id, copy).map(({ serviceId }) => serviceId)),
   );
   const services = [...ids].flatMap((id) => view.service(id) ?? []);
-  const remark = backupRemarkOf(view, home);
+  const backupWarning = lastBackupWarningOf(view, home);
   return [
     ...splitWarnings(view, home, live),
     ...services.flatMap((service) => overlapWarnings(view, service)),
-    ...(remark
-      ? [`the last backup of volume ${volumeWord(home.id)} is complete, but ${remark}`]
+    ...(backupWarning
+      ? [
+          `the last backup of volume ${volumeDisplayName(home.id)} is complete, but ${backupWarning}`,
+        ]
       : []),
     ...(awaitsConsent(view, home.id) && services.length > 0
-      ? [`${volumeWord(home.id)} is not backed up: ${consentAdvice}`]
+      ? [`${volumeDisplayName(home.id)} is not backed up: ${consentAdvice}`]
       : []),
     ...replacedWarnings(view, home),
   ];
@@ -83,12 +85,12 @@ function splitWarnings(view: View, home: Home, live: readonly VolumeCopy[]): rea
   const hasTask = ({ serviceId, slot }: Claimant): boolean =>
     [...view.tasksOfService(serviceId)].some((task) => task.slot === slot);
   const idle = live.filter((copy) => !presentUsers(view, home.id, copy).some(hasTask));
-  const kept =
+  const idleNote =
     idle.length > 0 && idle.length < live.length
       ? `. The data on ${hostsOf(idle)} is kept, but no replica uses it`
       : '';
   return [
-    `volume ${volumeWord(home.id)} is split: ${hostsOf(live)} each have their own data${kept}`,
+    `volume ${volumeDisplayName(home.id)} is split: ${hostsOf(live)} each have their own data${idleNote}`,
   ];
 }
 
@@ -97,6 +99,6 @@ function replacedWarnings(view: View, home: Home): readonly string[] {
   if (last === undefined) return [];
   const host = hostOfCopy(view, last);
   return [
-    `the replaced files of volume ${volumeWord(home.id)} are kept on ${host}. Return to them with "natswarm volume adopt ${shellWord(volumeWord(home.id))} --node ${shellWord(host)} --copy ${shellWord(last.volume ?? home.id)}", or delete them with "natswarm volume prune ${shellWord(volumeWord(home.id))}"`,
+    `the replaced files of volume ${volumeDisplayName(home.id)} are kept on ${host}. Return to them with "natswarm volume adopt ${shellWord(volumeDisplayName(home.id))} --node ${shellWord(host)} --copy ${shellWord(last.volume ?? home.id)}", or delete them with "natswarm volume prune ${shellWord(volumeDisplayName(home.id))}"`,
   ];
 }

@@ -41,17 +41,17 @@ export const recoveryFileText = ({
   )}\n`;
 
 /** Undoes what a password manager or a chat adds: text or a fence around the object, and other spaces between its tokens. */
-const bare = (text: string): string =>
+const extractJson = (text: string): string =>
   (/\{[^"{]*"(?:[^"\\]|\\.)*"(?:[^"}]|"(?:[^"\\]|\\.)*")*\}/s.exec(text)?.[0] ?? '').replaceAll(
     /("(?:[^"\\]|\\.)*")|[\s\u200b\ufffd]/g,
     (_, string?: string) => string ?? ' ',
   );
 
 /** Parses a recovery file. Its errors never quote the content, which is secret. */
-export function recoveryFileIn(content: string | Uint8Array): RecoveryFile {
+export function parseRecoveryFile(content: string | Uint8Array): RecoveryFile {
   const json = v.safeParse(
     v.pipe(v.string(), v.parseJson(), v.looseObject({ natswarmRecovery: v.number() })),
-    bare(typeof content === 'string' ? content : checkedText(decodedText(content), 'it')),
+    extractJson(typeof content === 'string' ? content : checkedText(decodedText(content), 'it')),
   );
   if (!json.success) throw new Error('it is not a recovery file, or is damaged');
   if (json.output.natswarmRecovery > format)

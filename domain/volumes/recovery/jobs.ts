@@ -17,7 +17,13 @@ import { convertServiceSpec } from '../../spec/service.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
 import { homesOf } from '../../store/homes.ts';
 import type { Context, View } from '../../store/view.ts';
-import { emptyJob, forced, jobMount, jobName, withJobSettings } from '../backups/backup-job.ts';
+import {
+  emptyJob,
+  withForcedRun,
+  jobMount,
+  jobName,
+  withJobSettings,
+} from '../backups/backup-job.ts';
 import { backupJobsOf, retentionIn } from '../../orchestration/volume-placement/backup-terms.ts';
 import {
   awaitsConsent,
@@ -32,7 +38,10 @@ import {
   volumePolicyOf,
 } from '../../orchestration/volume-placement/claims.ts';
 import { copiesIn, putHome } from '../../orchestration/volume-placement/copies.ts';
-import { isDirectory, volumeWord } from '../../orchestration/volume-placement/directories.ts';
+import {
+  isDirectory,
+  volumeDisplayName,
+} from '../../orchestration/volume-placement/directories.ts';
 import { writtenTogether } from '../../orchestration/volume-placement/mounts.ts';
 import { repositoryProblem } from './repository.ts';
 import { excluded } from './volume-labels.ts';
@@ -62,14 +71,14 @@ export function successorOf(view: View, home: VolumeHome): VolumeHome | undefine
   const [own] = homesOf(home);
   if (!own || !isDirectory(home.id) || presentUsers(view, home.id, own).length > 0)
     return undefined;
-  const place = own.realPath ?? volumeWord(home.id);
+  const place = own.realPath ?? volumeDisplayName(home.id);
   return [...view.list('home')].find(
     (other) =>
       !other.isExcluded &&
       copiesIn(other, 'live')
         .filter(
           ({ nodeId, realPath }) =>
-            nodeId === own.nodeId && (realPath ?? volumeWord(other.id)) === place,
+            nodeId === own.nodeId && (realPath ?? volumeDisplayName(other.id)) === place,
         )
         .some(
           (copy) =>
@@ -92,7 +101,7 @@ export function exemptionOf(
   if (copy?.state === 'missing' && presentUsers(view, home.id, copy).length === 0)
     return 'it was deleted from its node';
   const successor = successorOf(view, home);
-  if (successor) return `it is the same directory as ${volumeWord(successor.id)}`;
+  if (successor) return `it is the same directory as ${volumeDisplayName(successor.id)}`;
   if (awaitsConsent(view, home.id)) return consentAdvice;
   const uses = labels.uses.get(home.id) ?? [];
   const isUntracked = uses.every(({ service }) => volumePolicyOf(view, service) === 'any');
@@ -133,8 +142,8 @@ function specOf(
   const keepOf = (name: string): string => {
     const own = labels.of(name);
     // the removal of a stack must not shorten the retention that its labels had set
-    const kept = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
-    return own.settings.keep ?? kept ?? defaults.keep;
+    const previous = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
+    return own.settings.keep ?? previous ?? defaults.keep;
   };
   // the volumes share one freeze, which needs the most generous of their limits; 0 means none
   const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
@@ -201,7 +210,7 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
         object: { id: ctx.newId(), spec, specVersion: 1, ...run },
       });
     } else if (isDue || !sameData(spec, job.spec))
-      changes.push(withSpec(job, isDue ? forced(spec) : spec, ctx.now));
+      changes.push(withSpec(job, isDue ? withForcedRun(spec) : spec, ctx.now));
   }
   return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...handled];
 }
@@ -214,4 +223,4 @@ const ownRuns = (view: View, recovery: Recovery, now: number): readonly Change[]
       const isOwn = !isManagedJob(job) && scheduledJobOf(view, volume) === job;
       return isOwn && isRequested(recovery, job.spec, job.executedAt);
     })
-    .map((job) => withSpec(job, forced(job.spec), now));
+    .map((job) => withSpec(job, withForcedRun(job.spec), now));

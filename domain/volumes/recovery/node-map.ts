@@ -28,24 +28,24 @@ const archOf = (cpu: string): string => normalizedPlatform('linux', cpu).arch;
 const isManager = ({ spec }: Node): boolean => spec.Role === 'manager';
 
 /** Parses the `--map NODE=SERVER` options. A node is given by ID or hostname, a server by SSH destination or hostname. */
-function wishedMap(
+function parseMappings(
   nodes: readonly Node[],
   servers: readonly NewServer[],
-  wishes: readonly string[],
+  mappings: readonly string[],
 ) {
   const map = new Map<Node, NewServer>();
-  for (const wish of wishes) {
-    const [old = '', word] = wish.split(/=(.*)/);
+  for (const mapping of mappings) {
+    const [old = '', word] = mapping.split(/=(.*)/);
     const named = nodes.filter((node) => [node.id, hostOf(node)].includes(old));
     const server = servers.find(({ destination, hostname }) =>
       [destination, destination.replace(/^.*@/, ''), hostname].includes(word ?? ''),
     );
     if (named.length === 0)
       throw new Error(
-        `--map ${wish}: the backup has no node ${old}, only ${listed(nodes.map(hostOf))}`,
+        `--map ${mapping}: the backup has no node ${old}, only ${listed(nodes.map(hostOf))}`,
       );
     if (server === undefined)
-      throw new Error(`--map ${wish}: expected NODE=DESTINATION, with one of the given servers`);
+      throw new Error(`--map ${mapping}: expected NODE=DESTINATION, with one of the given servers`);
     for (const node of named) map.set(node, server);
   }
   return map;
@@ -58,7 +58,7 @@ function wishedMap(
 export function mapNodes(
   view: View,
   servers: readonly NewServer[],
-  wishes: readonly string[],
+  mappings: readonly string[],
 ): ReadonlyMap<NewServer, readonly Node[]> {
   const copies = [...view.list('home')].flatMap(homesOf);
   const bytesOn = (some: readonly Node[]): number =>
@@ -72,7 +72,7 @@ export function mapNodes(
       bytesOn([b]) - bytesOn([a]) ||
       (hostOf(a) < hostOf(b) ? -1 : 1),
   );
-  const map = wishedMap(nodes, servers, wishes);
+  const map = parseMappings(nodes, servers, mappings);
   for (const node of nodes) {
     const namesake = servers.find(
       ({ hostname }) => hostname.toLowerCase() === hostOf(node).toLowerCase(),
@@ -107,12 +107,14 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
   const [first] = nodes;
   if (first === undefined) return {};
   const all = Object.assign({}, ...nodes.toReversed().map(({ spec }) => spec.Labels)) as Labels;
-  const passing: readonly string[] = [
+  const transientLabels: readonly string[] = [
     satisfiesLabel,
     'ssh.destination',
     ...Object.values(rebootLabels),
   ];
-  const own = Object.fromEntries(Object.entries(all).filter(([name]) => !passing.includes(name)));
+  const own = Object.fromEntries(
+    Object.entries(all).filter(([name]) => !transientLabels.includes(name)),
+  );
   const names = nodes
     .map(hostOf)
     .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())

@@ -18,21 +18,25 @@ export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKe
 }
 
 /** The arguments of a `Repository`. */
-type Place = readonly [settings: string, name: string];
+type RepositoryArguments = readonly [settings: string, name: string];
 
 /**
  * Returns the state repository's settings and name. The state contains the CA's key and workers receive the backup secret, so this
  * repository has its own password and accepts no other.
  */
-export const stateRepository = ({ settings, stateKey, repositoryId }: RecoveryAccess): Place => [
+export const stateRepository = ({
+  settings,
+  stateKey,
+  repositoryId,
+}: RecoveryAccess): RepositoryArguments => [
   `${settings.replaceAll(passwordLine, '')}\nRESTIC_PASSWORD=${stateKey}\n`,
   `_state-${repositoryId}`,
 ];
 
-export const imageRepository = ({ settings, repositoryId }: RecoveryAccess): Place => [
+export const imageRepository = ({
   settings,
-  `_images-${repositoryId}`,
-];
+  repositoryId,
+}: RecoveryAccess): RepositoryArguments => [settings, `_images-${repositoryId}`];
 
 /** Returns what is needed to open the recovery repositories. Throws if the secret is missing or invalid. */
 export const accessOf = (view: View, recovery: Recovery): RecoveryAccess => ({

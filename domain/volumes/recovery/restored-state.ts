@@ -41,7 +41,7 @@ export function restoredState(view: View, restored: Restored): Objects {
     node: [],
     evidence: [],
     service: services.map((service) => restoredService(view, service, restored)),
-    task: services.flatMap((service) => keptTasks(view, service)),
+    task: services.flatMap((service) => retainedTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
     // no backup has these files, and the restore reports that
     hostPaths: [],
@@ -82,7 +82,7 @@ function dropsRun(view: View, service: Service): boolean {
 }
 
 /** Returns the finished tasks that the restored state retains, so that completed work is not repeated. */
-function keptTasks(view: View, service: Service): readonly Task[] {
+function retainedTasks(view: View, service: Service): readonly Task[] {
   if (isGlobal(service) || dropsRun(view, service)) return [];
   const slots = Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
   return [...slots.values()].flatMap((tasks) => {

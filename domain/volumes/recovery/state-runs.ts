@@ -16,7 +16,7 @@ import type { View } from '../../store/view.ts';
 
 const retryMs = 300_000;
 
-const after = (pattern: string, at: number, nextRun: NextRun): number =>
+const nextOccurrence = (pattern: string, at: number, nextRun: NextRun): number =>
   nextRun({ pattern, timezone: 'UTC' }, at) ?? Number.MAX_SAFE_INTEGER;
 
 export const secretIdOf = (view: View, { settings }: Recovery): string | undefined =>
@@ -31,7 +31,7 @@ export function planStateRun(view: View, now: number, nextRun: NextRun): readonl
   // a run that is due already reads the new secret
   const mustAdvance = hasNewSecret && nextRunAt !== undefined && nextRunAt > now;
   if (nextRunAt !== undefined && !mustAdvance) return [];
-  const at = hasNewSecret ? now : after(settings.schedule, now, nextRun);
+  const at = hasNewSecret ? now : nextOccurrence(settings.schedule, now, nextRun);
   return [patchOf('recovery', recoveryId, { nextRunAt: at })];
 }
 
@@ -44,7 +44,7 @@ export function nextImageTest(
   if (!images?.saved.length) return Number.MAX_SAFE_INTEGER;
   // a later backup may have mended the failure, so the test is due at once
   if (error !== undefined && (images.at ?? 0) > testedAt) return testedAt;
-  return after(settings.verifySchedule, Math.max(testedAt, enabledAt), nextRun);
+  return nextOccurrence(settings.verifySchedule, Math.max(testedAt, enabledAt), nextRun);
 }
 
 export interface Outcome {
@@ -64,7 +64,11 @@ export interface StateRun {
 }
 
 /** Returns the backup record after a run. A failure keeps the time of the last success, which is what a restore would return to. */
-const recorded = (before: BackupRecord | undefined, { error, warning }: Outcome, at: number) =>
+const backupRecordAfter = (
+  before: BackupRecord | undefined,
+  { error, warning }: Outcome,
+  at: number,
+) =>
   compact({
     at: error === undefined ? at : before?.at,
     error: error?.slice(0, limits.statusTextLengthMax),
@@ -83,15 +87,19 @@ export function stateRunEnded(
   const { state, images, settings } = recovery;
   const hasFailed = (run.state.error ?? run.images.error) !== undefined;
   const next = Math.min(
-    after(settings.schedule, now, nextRun),
+    nextOccurrence(settings.schedule, now, nextRun),
     hasFailed ? now + retryMs : Number.MAX_SAFE_INTEGER,
   );
   const repository = run.state.error === undefined ? run.repository : state?.repository;
   return [
     patchOf('recovery', recoveryId, {
-      state: compact({ ...recorded(state, run.state, run.at), secretId: run.secretId, repository }),
+      state: compact({
+        ...backupRecordAfter(state, run.state, run.at),
+        secretId: run.secretId,
+        repository,
+      }),
       images: compact({
-        ...recorded(images, run.images, run.at),
+        ...backupRecordAfter(images, run.images, run.at),
         saved: run.images.saved,
         test: images?.test,
       }),

@@ -3,7 +3,7 @@ import { authorityOf } from '../../managers/ca/signing.ts';
 import { isGlobal, isJob } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
 import type { Mount } from '../../model/spec.ts';
-import { isHere } from '../../model/task-phase.ts';
+import { isLiveOnNode } from '../../model/task-phase.ts';
 import { shellWord } from '../../common/shell.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { labelsOfMount, volumeBackupLabels } from '../../spec/labels/mount.ts';
@@ -25,7 +25,7 @@ import {
   isSystemPath,
   isTrackable,
 } from '../../orchestration/volume-placement/directories.ts';
-import { keptDataPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
+import { persistentDataPathsOf } from '../../orchestration/volume-placement/kept-paths.ts';
 import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import { excluded } from './volume-labels.ts';
@@ -107,15 +107,15 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
 }
 
 /** Returns the kept anonymous volumes that cannot be backed up: those of a global service, and those that still have the engine's name. */
-function keptVolumeGaps(view: View, service: Service): readonly Gap[] {
+function anonymousVolumeGaps(view: View, service: Service): readonly Gap[] {
   const nameAt = (Target: string): string => gapName(service, { Type: 'volume', Target });
   if (isGlobal(service))
-    return keptDataPathsOf(view, service)
+    return persistentDataPathsOf(view, service)
       .filter((path) => !mountsOf(service).some(({ Target }) => Target === path))
       .map((path) => ({ name: nameAt(path), reason: 'volume of a global service' }));
   if (volumePolicyOf(view, service) === 'any') return [];
   const paths = [...view.tasksOfService(service.id)]
-    .filter(isHere)
+    .filter(isLiveOnNode)
     .flatMap(({ status }) => status.container?.unnamedVolumes ?? []);
   return [...new Set(paths)].map((path) => ({
     name: nameAt(path),
@@ -130,7 +130,7 @@ export function untrackedData(view: View): readonly Gap[] {
     .filter(({ spec }) => !backupPlanOf(spec.TaskTemplate) && !verifyPlanOf(spec.TaskTemplate))
     .flatMap((service) => [
       ...mountsOf(service).flatMap((mount) => gapOf(view, service, mount) ?? []),
-      ...keptVolumeGaps(view, service),
+      ...anonymousVolumeGaps(view, service),
     ]);
   const secrets = [...view.list('secret')]
     .filter(({ spec }) => spec.Driver !== undefined)

@@ -1,4 +1,4 @@
-import type { DiskSpace } from '../../common/disk-room.ts';
+import type { DiskSpace } from '../../common/disk-space.ts';
 import { limits } from '../../common/limits.ts';
 import type { Node } from '../../model/objects.ts';
 import { isRecoveryOn, recoveryOf } from '../../model/recovery.ts';
@@ -39,14 +39,16 @@ export function verificationEnded(
   const { id = '' } = home.verification?.request ?? {};
   const { last } = home.verification ?? {};
   // a test without the check command does not refute a failed check
-  const stands =
+  const isFailureUnrefuted =
     last?.error &&
     last.level === 'check' &&
     result?.level === 'restore' &&
     last.snapshot === result.snapshot;
-  const error = stands ? last.error : result?.error?.slice(0, limits.statusTextLengthMax);
+  const error = isFailureUnrefuted
+    ? last.error
+    : result?.error?.slice(0, limits.statusTextLengthMax);
   const fields = result && {
-    last: compact({ ...(stands ? last : result), at: result.at, id, error }),
+    last: compact({ ...(isFailureUnrefuted ? last : result), at: result.at, id, error }),
     ...(error === undefined && { passed: result.snapshot }),
   };
   return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];
@@ -74,7 +76,7 @@ export function followVerification(view: View, home: VolumeHome, now: number): r
   const hasEnded = ['complete', 'failed', 'rejected'].includes(state);
   const nodeId = verifierOf(view, home) ?? '';
   const wasStopped = isTerminal(state) && !hasEnded;
-  const hasLostNode = !hasEnded && !isAble(view.node(nodeId));
+  const hasLostNode = !hasEnded && !canRunVerification(view.node(nodeId));
   if (job === undefined || wasStopped || hasLostNode)
     return [
       ...jobRemoval(view, home),
@@ -129,9 +131,9 @@ export function nextVerification(
   return due.sort((a, b) => a.at - b.at)[0];
 }
 
-export const isAble = (node: Node | undefined): boolean =>
+export const canRunVerification = (node: Node | undefined): boolean =>
   conditionOf(node) === undefined && node?.status.state === 'ready';
 
 /** Reports whether a copy fits on the disk and leaves a tenth of it or 1 GB free, whichever is less. */
-export const hasRoom = ({ free, size }: DiskSpace, bytes: number): boolean =>
+export const hasFreeSpace = ({ free, size }: DiskSpace, bytes: number): boolean =>
   free - bytes * 1.05 >= Math.min(size / 10, 1e9);

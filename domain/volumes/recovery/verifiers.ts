@@ -1,4 +1,4 @@
-import type { DiskSpace } from '../../common/disk-room.ts';
+import type { DiskSpace } from '../../common/disk-space.ts';
 import type { Node, Service } from '../../model/objects.ts';
 import type { VolumeHome } from '../../model/volume-home.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';

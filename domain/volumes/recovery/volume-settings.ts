@@ -48,11 +48,11 @@ export class VolumeLabels {
     const [first] = uses;
     const labels = first ? labelsOfMount(first.mount) : {};
     const { settings, problems } = readVolumeLabels(labels, this.#now, this.#nextRun);
-    const { service: word } = settings;
-    if (word === undefined) return { settings, problems, use: first };
-    const names = [word, `${stackOf(first?.service.spec.Labels)}_${word}`];
+    const { service: serviceName } = settings;
+    if (serviceName === undefined) return { settings, problems, use: first };
+    const names = [serviceName, `${stackOf(first?.service.spec.Labels)}_${serviceName}`];
     const named = uses.find(({ service }) => names.includes(service.spec.Name));
-    const missing = named ? [] : [`the service ${word} in its labels does not mount it`];
+    const missing = named ? [] : [`the service ${serviceName} in its labels does not mount it`];
     return { settings, problems: [...problems, ...missing], use: named ?? first };
   }
 }

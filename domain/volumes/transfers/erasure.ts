@@ -15,12 +15,12 @@ import {
 import {
   erasing,
   forgotten,
-  kept,
+  erasureWithdrawn,
   modified,
-  untouched,
+  erasureRefused,
 } from '../../orchestration/volume-placement/lifecycle.ts';
-import { observed, type Reports } from '../../orchestration/volume-placement/sizes.ts';
-import { isPastReturn } from './transfer.ts';
+import { withReports, type Reports } from '../../orchestration/volume-placement/sizes.ts';
+import { isIrreversible } from './transfer.ts';
 
 /**
  * Decides whether a pruned copy of a volume may be erased now (rule 2 of `domain/orchestration/volume-placement/lifecycle.ts`). That usually needs proof that the
@@ -47,7 +47,7 @@ export const awaitsSource = (view: View, home: Home, copy: VolumeCopy): boolean 
   homeAbsence(view, home) !== undefined;
 
 export const dueErasures = (view: View, home: Home): readonly VolumeCopy[] =>
-  home.transfer && isPastReturn(view, home.transfer)
+  home.transfer && isIrreversible(view, home.transfer)
     ? []
     : home.copies.filter(
         (copy) => copy.isPruned && isNodeUp(view, copy.nodeId) && !awaitsSource(view, home, copy),
@@ -66,23 +66,23 @@ export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly 
  */
 export function judgeErasure(
   view: View,
-  asked: VolumeHome,
+  queried: VolumeHome,
   target: VolumeCopy,
   reportOf: Reports,
   now: number,
 ): { readonly changes: readonly Change[]; readonly result: VolumeCopy | undefined } {
-  if (view.get('home', asked.id)?.meta.version !== asked.meta.version)
+  if (view.get('home', queried.id)?.meta.version !== queried.meta.version)
     return { changes: [], result: undefined };
-  const home = observed(view, asked, reportOf, now);
+  const home = withReports(view, queried, reportOf, now);
   const decided = (next: Home, result?: VolumeCopy) => ({
-    changes: next === asked ? [] : [putHome(next)],
+    changes: next === queried ? [] : [putHome(next)],
     result,
   });
   const copy = home.copies.find((one) => isSameCopy(one, target));
   if (!copy?.isPruned || awaitsSource(view, home, copy)) return decided(home);
   const witnesses = witnessesOf(view, home, copy).map(reportOf);
   const objection = copy.proof === 'none' ? undefined : objectionTo(view, home, copy, reportOf);
-  if (objection !== undefined) return decided(kept(home, copy, objection));
+  if (objection !== undefined) return decided(erasureWithdrawn(home, copy, objection));
   // no response means unknown
   if (witnesses.includes(undefined)) return decided(home);
   if (copy.erasingAt !== undefined) return decided(home, copy);
@@ -135,8 +135,11 @@ export function copyErased(
   const copy = home?.copies.find((one) => isSameCopy(one, target));
   if (home === undefined || copy?.erasingAt === undefined) return [];
   if (refusal === undefined) return [putHome(forgotten(home, copy))];
-  if (refusal.startsWith(refusals.partlyErased)) return [putHome(kept(home, copy, refusal))];
+  if (refusal.startsWith(refusals.partlyErased))
+    return [putHome(erasureWithdrawn(home, copy, refusal))];
   return [
-    putHome((refusal.startsWith(refusals.modified) ? modified : untouched)(home, copy, refusal)),
+    putHome(
+      (refusal.startsWith(refusals.modified) ? modified : erasureRefused)(home, copy, refusal),
+    ),
   ];
 }

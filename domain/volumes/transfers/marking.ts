@@ -45,10 +45,10 @@ function successorOf(home: Home, copy: VolumeCopy): VolumeCopy | undefined {
 export function dueMarkChanges(view: View, home: Home, reportOf: Reports): readonly MarkChange[] {
   const { id: volume, movedAt } = home;
   // A record that is older than the disks must not overwrite what they know.
-  const isBehind = home.copies.some(
+  const isRecordStale = home.copies.some(
     (copy) => isOutdatedCopy(copy) || isUnknownMove(reportOf(copy)?.mark, movedAt),
   );
-  if (home.transfer || movedAt === undefined || isBehind) return [];
+  if (home.transfer || movedAt === undefined || isRecordStale) return [];
   return home.copies.flatMap((copy): MarkChange | [] => {
     const { mark, dataId } = reportOf(copy) ?? {};
     if (dataId === undefined || copy.volume || copy.isPruned) return [];

@@ -28,8 +28,8 @@ import { copyOn, newCopy, putHome } from '../../orchestration/volume-placement/c
 import {
   aborted,
   arrived,
-  passed,
-  seen,
+  firstPassDone,
+  withObservation,
   staging,
 } from '../../orchestration/volume-placement/lifecycle.ts';
 import { lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
@@ -74,7 +74,7 @@ const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =
  * Reports whether the transfer can no longer be cancelled, because the target is exchanging the old files for the new ones. Until it
  * reports the result, neither may be used.
  */
-export function isPastReturn(view: View, { source, step, to }: VolumeTransfer): boolean {
+export function isIrreversible(view: View, { source, step, to }: VolumeTransfer): boolean {
   // the source of a move has the same data, so its tasks need not wait for a lost target
   if (source.kind === 'move') return step === 'activate' && !isDown(view.node(to));
   return step === 'finish' && view.node(to) !== undefined;
@@ -83,7 +83,7 @@ export function isPastReturn(view: View, { source, step, to }: VolumeTransfer): 
 /** Returns why the state shows that the transfer cannot continue, or undefined if it can. */
 export function transferObstacle(view: View, home: Transferred): string | undefined {
   const { source, to } = home.transfer;
-  if (isPastReturn(view, home.transfer)) return undefined;
+  if (isIrreversible(view, home.transfer)) return undefined;
   const lost = [to, ...(source.kind === 'move' ? [source.from] : [])].find((id) =>
     isDown(view.node(id)),
   );
@@ -182,7 +182,7 @@ export function advanceTransfer(
 ): readonly Change[] {
   const homes = volumesOfTransfer(view, id).filter(({ transfer }) => transfer.step === step);
   const obstacle = homes
-    .map((home) => transferObstacle(view, home) ?? otherSource(home, reports.get(home.id)))
+    .map((home) => transferObstacle(view, home) ?? recreatedSourceError(home, reports.get(home.id)))
     .find(Boolean);
   if (obstacle !== undefined) return transferFailed(view, id, obstacle);
   if (step === 'stop') {
@@ -205,7 +205,10 @@ export function advanceTransfer(
  * Returns an error if the source has a different data ID than recorded. Only a measurement can determine whether such a volume has new
  * data, or is merely an empty replacement of the missing one.
  */
-function otherSource(home: Transferred, report: StepReport | undefined): string | undefined {
+function recreatedSourceError(
+  home: Transferred,
+  report: StepReport | undefined,
+): string | undefined {
   const recorded = formerCopies(home)[0]?.dataId;
   const found = report?.facts?.dataId;
   return recorded && found && found !== recorded
@@ -265,8 +268,8 @@ function afterStep(
   };
   const [source] = formerCopies(home);
   if (step === 'inspect' && source)
-    return seen(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
-  if (step === 'copy') return passed(after, transfer);
+    return withObservation(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
+  if (step === 'copy') return firstPassDone(after, transfer);
   // The source gets its mark in the next step, so the record must know of the move first.
   if (next === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
   // without a spare, the target's own volume receives the data

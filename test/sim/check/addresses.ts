@@ -4,7 +4,7 @@ import {
 } from '../../../domain/orchestration/allocator/wants.ts';
 import { subnetsOf } from '../../../domain/model/network.ts';
 import type { Network, Task } from '../../../domain/model/objects.ts';
-import { isMeshPort, isOpen, portKey } from '../../../domain/model/ports.ts';
+import { isMeshPort, needsPublishedPort, portKey } from '../../../domain/model/ports.ts';
 import { ipv4Block, ipv4Number, isIn, overlap, sizeOf } from '../../../domain/common/ipv4.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { isTerminal } from '../../../domain/common/task-state.ts';
@@ -123,6 +123,6 @@ export function mustWait(view: View, task: Task): boolean {
         id !== service.id && endpoint?.ports.some((port) => portKey(port) === key) === true,
     );
   return (service.spec.EndpointSpec?.Ports ?? []).some(
-    (port) => isMeshPort(port) && !isOpen(port) && isTaken(portKey(port)),
+    (port) => isMeshPort(port) && !needsPublishedPort(port) && isTaken(portKey(port)),
   );
 }

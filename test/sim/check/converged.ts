@@ -3,7 +3,7 @@ import type { Node, Service, Task } from '../../../domain/model/objects.ts';
 import { DirtyCheck } from '../../../domain/orchestration/planners/dirty.ts';
 import { nodeMatches, parseConstraints } from '../../../domain/spec/constraint.ts';
 import { jobBefore } from '../../../domain/spec/labels/gate.ts';
-import { taskOrKept } from '../../../domain/store/evidence.ts';
+import { taskOrEvidence } from '../../../domain/store/evidence.ts';
 import type { Store } from '../../../domain/store/store.ts';
 import { isTerminal, isWanted } from '../../../domain/common/task-state.ts';
 import { behaviourOf, runsWell } from '../workload/specs.ts';
@@ -192,7 +192,7 @@ function longHistory(store: Store, service: Service, tasks: readonly Task[]): st
 /** Containers of tasks that the store does not know, and running ones whose task does not run there. */
 function strayContainers(store: Store, host: Cluster['hosts'][number]): readonly string[] {
   return [...host.engine.states()].flatMap(([taskId, state]) => {
-    const task = taskOrKept(store, taskId);
+    const task = taskOrEvidence(store, taskId);
     if (task === undefined) return [`container of unknown task ${taskId} on ${host.id}`];
     if (task.nodeId !== host.id)
       return [`container of ${taskId} on ${host.id}, not ${task.nodeId}`];

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 import type { Task } from '../../../domain/model/objects.ts';
-import { taskOrKept } from '../../../domain/store/evidence.ts';
+import { taskOrEvidence } from '../../../domain/store/evidence.ts';
 import { patchNode } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
@@ -80,7 +80,7 @@ export class CrashLoops {
     const { store } = this.#scenario.world;
     const first = this.#firstCrash;
     if (first && store.node(first.nodeId))
-      assert(taskOrKept(store, first.id), `the first crash, ${first.id}, is gone`);
+      assert(taskOrEvidence(store, first.id), `the first crash, ${first.id}, is gone`);
   }
 
   conclude(): void {

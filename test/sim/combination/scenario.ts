@@ -2,7 +2,10 @@ import { schedules } from '../../../actors/manager/leader/reconcile/schedules.ts
 import { isDown, isLostWith } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { UpdateConfig } from '../../../domain/model/spec.ts';
-import { checked, dueCheckOf } from '../../../domain/orchestration/planners/update-check.ts';
+import {
+  recordCheckResult,
+  dueCheckOf,
+} from '../../../domain/orchestration/planners/update-check.ts';
 import type { VolumePolicy } from '../../../domain/spec/labels/volume.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import {
@@ -286,7 +289,7 @@ export class Scenario {
       if (due === undefined || image === undefined) continue;
       const error = image.startsWith('unhealthy') ? 'status 500' : undefined;
       if (error === undefined) this.checkedImages.add(image);
-      world.apply(checked(world.store, 'web', due.specVersion, error, world.now));
+      world.apply(recordCheckResult(world.store, 'web', due.specVersion, error, world.now));
     }
   }
 }

@@ -1,10 +1,10 @@
 import type { NodeIdentity } from '../../../actors/node/identity.ts';
 import type { KeyLock } from '../../../actors/node/manager/log-membership.ts';
 import {
-  type KeptStarts,
+  type StartFile,
   type SeenMarks,
   type StartInStore,
-  startsOver,
+  startFileAfterDemotion,
 } from '../../../actors/node/manager/start-check/starts.ts';
 import type { Checkpoint } from '../../../bus/ports.ts';
 import type { LeaderTerm } from '../../../bus/protocol.ts';
@@ -37,7 +37,7 @@ export interface Files {
   readonly terms: LeaderTerm;
   /** What the manager's keys lie under. */
   readonly lock: KeyLock;
-  readonly starts?: KeptStarts;
+  readonly starts?: StartFile;
   readonly seen: SeenMarks;
 }
 const noFiles: Files = {
@@ -133,7 +133,7 @@ export class HostDisk {
       ...noFiles,
       ...(identity !== undefined && { identity }),
       ...(certificate !== undefined && { certificate }),
-      ...(starts !== undefined && { starts: startsOver(starts) }),
+      ...(starts !== undefined && { starts: startFileAfterDemotion(starts) }),
       roots,
       managers,
       terms,

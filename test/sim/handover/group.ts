@@ -25,9 +25,10 @@ export function logGroup(world: HandoverWorld, host: HandoverHost, generation: n
     setReplicas: (count) => exchange(world, 'copies', change, () => direct.setReplicas(count)),
     forget: (peer) =>
       exchange(world, 'forget', change, () => direct.forget(peer), { isRequestLate: false }),
-    handLead: (to) => exchange(world, 'lead', change, () => direct.handLead(to)),
-    answers: (route) =>
-      exchange(world, 'answers', question, () => direct.answers(route)).catch(() => false),
+    transferLeadership: (to) =>
+      exchange(world, 'lead', change, () => direct.transferLeadership(to)),
+    isListening: (route) =>
+      exchange(world, 'answers', question, () => direct.isListening(route)).catch(() => false),
   };
 }
 
@@ -77,12 +78,12 @@ function groupOf(world: HandoverWorld, host: HandoverHost, generation: number): 
       await pause(world.clock, agreeMs, new AbortController().signal);
       world.forget(generation, peer);
     },
-    handLead: async (to) => {
+    transferLeadership: async (to) => {
       const group = await members();
       const keepers = [...group.copies.keys()].map(nodeOf).filter(isOnline);
       group.leader = to ?? keepers.find((id) => id !== group.leader) ?? '';
     },
-    answers: (route) => {
+    isListening: (route) => {
       const other = world.hosts.find(({ told }) => told.route === route);
       const isThere = other !== undefined && other.generation >= generation;
       return Promise.resolve(isThere && !world.isCutOff(other.id) && !world.isCutOff(host.id));

@@ -3,7 +3,7 @@ import { isManager, type NodeIdentity } from '../../../actors/node/identity.ts';
 import type { JoinHandler } from '../../../actors/node/manager/ports.ts';
 import { allParts } from '../../../actors/node/node-parts.ts';
 import { SwarmNode } from '../../../actors/node/swarm-node.ts';
-import type { ManagerTold } from '../../../domain/model/objects.ts';
+import type { ManagerReport } from '../../../domain/model/objects.ts';
 import type { NodeRole } from '../../../domain/model/spec.ts';
 import { Supervisor } from '../../../supervisors/supervisor.ts';
 import { jointRestarts, trees } from '../../../supervisors/trees.ts';
@@ -80,7 +80,7 @@ export class HandoverHost {
   get joinAddr(): string {
     return `${this.address}:2377`;
   }
-  get told(): ManagerTold {
+  get told(): ManagerReport {
     const { address } = this;
     return { addr: this.joinAddr, bus: `${address}:7946`, route: `${address}:7947` };
   }

@@ -33,7 +33,7 @@ export function managerPorts(
   return {
     files: managerFiles(machine),
     client: managerClient(machine),
-    mendCertificate: () => Promise.resolve(),
+    renewExpiredCertificate: () => Promise.resolve(),
     startServer: (identity) => startServer(machine, identity),
     connect: (identity, _, scope) => connect(machine, identity, scope),
     openManager: (options) => Manager.open(options),
@@ -55,7 +55,7 @@ export function managerPorts(
       };
       return Promise.resolve({ close });
     },
-    told: () => ({ ...host.told, featureLevel: newestLevel }),
+    announcement: () => ({ ...host.told, featureLevel: newestLevel }),
     leading: () => ({
       newJoinToken: (role) => `SWMTKN-1-${role}-${random.id()}`,
       newUnlockKey: () => `SWMKEY-1-${random.id()}`,
@@ -129,13 +129,13 @@ function managerFiles(machine: Machine): ManagerFiles {
     });
   return {
     starts: {
-      beside: () => machine.files.starts,
-      writeBeside: async (starts) => {
+      readStartFile: () => machine.files.starts,
+      writeStartFile: async (starts) => {
         machine.write({ starts });
         await process.guard(Promise.resolve());
       },
       hasStore: (generation) => (disk.stores.get(generation)?.incarnation ?? 0) > 0,
-      inStore: (generation) => Promise.resolve(disk.stores.get(generation)?.start),
+      readFromStore: (generation) => Promise.resolve(disk.stores.get(generation)?.start),
       writeInStore: async (generation, start) => {
         if (process.alive) disk.storeOf(generation).start = start;
         await process.guard(Promise.resolve());
@@ -169,7 +169,7 @@ function managerFiles(machine: Machine): ManagerFiles {
       forget(`keep ${generation}`, () => disk.forget((other) => other !== generation)),
     forgetStore: (generation) =>
       forget(`forget store ${generation}`, () => void disk.stores.delete(generation)),
-    setAside: (generation, isWhole) => {
+    archive: (generation, isWhole) => {
       forget(`set aside ${generation}`, () =>
         disk.forget((other) => other === generation, isWhole ? 'all' : 'journal'),
       );
@@ -217,11 +217,11 @@ function managerClient(machine: Machine): ManagerClient {
       machine.ask('state', limitMs.checkpoint, addr, scope, (other, certificate) =>
         other.checkpoint(certificate, generation),
       ),
-    tellStart: (addr, told, scope) =>
+    announceStart: (addr, told, scope) =>
       unguarded === true
         ? Promise.reject(new Error('nobody is asked'))
         : machine.ask('start check', limitMs.offer, addr, scope, (other, certificate) =>
-            other.hearStart(certificate, told),
+            other.handleStart(certificate, told),
           ),
   };
 }

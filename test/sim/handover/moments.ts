@@ -1,6 +1,6 @@
 import { isMajority } from '../../../actors/manager/leadership/quorum.ts';
 import { isRoleSettled } from '../../../api/promotion.ts';
-import { isGoing, isVoter, placedManagers } from '../../../domain/managers/membership/form.ts';
+import { isLeaving, isVoter, placedManagers } from '../../../domain/managers/membership/form.ts';
 import { Violation } from '../check/violation.ts';
 import { Random } from '../../../simulation/random.ts';
 import type { HandoverHost } from './host.ts';
@@ -252,7 +252,7 @@ class MomentRun {
     const isGone = (id: string): boolean => id === host.id || world.host(id)?.isStaying !== true;
     const left = new Set(ids.filter((id) => !isGone(id)));
     // one that is to go counts until it is gone, and the others have to be a majority without it
-    const staying = voters.filter((node) => !isGoing(node)).map(({ id }) => id);
+    const staying = voters.filter((node) => !isLeaving(node)).map(({ id }) => id);
     // whoever leaves by force takes its server along: until the others have taken it out of the group, it counts
     const { copies } = world.members(host.place?.generation ?? 0);
     const servers = operation === 'leave' ? [...copies.keys()].map(nodeOfServer) : ids;

@@ -36,7 +36,7 @@ export function nodePorts(machine: Machine): NodePorts {
       machine.ask('renewal', limitMs.renewal, addr, scope, (other, certificate) =>
         other.certificates.renew(request, certificate),
       ),
-    complaint: () => '',
+    hostWarning: () => '',
     fail: (error) => {
       if (process.alive) world.fail(error);
     },
@@ -93,7 +93,7 @@ function entrances(machine: Machine): SwarmEntrances {
   };
   return {
     addresses: () => Promise.resolve(addresses),
-    draw: () => {
+    prepareCluster: () => {
       const { cluster, certificate, changes } = newCluster(host, random.id());
       machine.writeCertificates({ certificate, roots: cluster.rootCa.certPem });
       return Promise.resolve({
@@ -104,7 +104,7 @@ function entrances(machine: Machine): SwarmEntrances {
     initFault: (error) => error,
     unlock: (key) => (machine.unlock(key) ? undefined : 'wrong'),
     force: notSimulated,
-    putAside: notSimulated,
+    archiveGeneration: notSimulated,
     forcedChanges: notSimulated,
     join: ({ joinToken: token, availability }) => {
       // a node's ID comes from the key that it joins with: a machine that stays the same node has the same one each time

@@ -6,7 +6,7 @@ import { Manager } from '../../../actors/manager/manager.ts';
 import type { PlacedEvent } from '../../../api/clients/event-feed.ts';
 import { isNewer, type LeaderTerm, membershipFrom } from '../../../bus/protocol.ts';
 import { subjects } from '../../../bus/subjects.ts';
-import type { Room } from '../../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../../domain/common/disk-space.ts';
 import { newestLevel } from '../../../domain/store/format/levels.ts';
 import type { View } from '../../../domain/store/view.ts';
 import { MemoryArchive } from '../../../simulation/archive.ts';
@@ -15,7 +15,7 @@ import { firstRoot } from '../../../simulation/first-objects.ts';
 import { Registry } from '../../../supervisors/registry.ts';
 import { asyncChild } from '../../../supervisors/run.ts';
 import { Supervisor } from '../../../supervisors/supervisor.ts';
-import { grow, jointRestarts, trees } from '../../../supervisors/trees.ts';
+import { childSpecsOf, jointRestarts, trees } from '../../../supervisors/trees.ts';
 import type { Outcome } from '../check/acknowledged.ts';
 import { Violation } from '../check/violation.ts';
 import { command, read } from '../workload/outcome.ts';
@@ -133,7 +133,7 @@ export class SimHost {
   }
 
   /** What there is room for on its disk. */
-  diskRoom: Room = 'enough';
+  diskRoom: FreeSpaceLevel = 'enough';
   /** The level that its agent reports from its next start on. */
   featureLevel = newestLevel;
   /** Managers begin when they have joined: the founder at once, the others when the log knows of them. */
@@ -165,7 +165,7 @@ export class SimHost {
       renewal: asyncChild((scope) => this.#runRenewal(process, scope)),
       agent: asyncChild((scope) => this.#runAgent(process, scope)),
     };
-    this.#supervisor.startAll(grow(trees.daemon, parts));
+    this.#supervisor.startAll(childSpecsOf(trees.daemon, parts));
   }
 
   /** The node gets itself a new certificate now. */

@@ -26,7 +26,10 @@ export function guardExecutor(executor: Executor, process: SimProcess): Executor
     controller: (task, hooks) => guardController(executor.controller(task, hooks), process),
     imagePull: (image, credentials) => {
       const pull = executor.imagePull(image, credentials);
-      return { ...pull, isHere: (scope) => process.guardWork(scope, (own) => pull.isHere(own)) };
+      return {
+        ...pull,
+        isPresent: (scope) => process.guardWork(scope, (own) => pull.isPresent(own)),
+      };
     },
     taskIds: (nodeId, scope) => process.guardWork(scope, (own) => executor.taskIds(nodeId, own)),
     removeOrphan: (taskId, scope) =>

@@ -3,7 +3,7 @@ import type { ImageExchange } from '../../../actors/agent/ports/images.ts';
 import { Prefetcher } from '../../../actors/agent/prefetcher.ts';
 import { ProbeHandler } from '../../../actors/agent/probe-handler.ts';
 import { StorageHandler } from '../../../actors/agent/storage-handler.ts';
-import { prefetchAskFrom } from '../../../bus/image-bodies.ts';
+import { prefetchRequestFrom } from '../../../bus/image-bodies.ts';
 import { subjects } from '../../../bus/subjects.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 import { limits } from '../../../domain/common/limits.ts';
@@ -57,13 +57,13 @@ export function serveManagers(
     scope,
   });
   const ends = [
-    bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.answer(message)),
+    bus.subscribe(subjects.node(id, 'storage'), (message) => void storage.handle(message)),
     bus.subscribe(
       subjects.node(id, 'image'),
-      (message) => void (prefetchAskFrom(message.body) ? prefetcher : handler)?.answer(message),
+      (message) => void (prefetchRequestFrom(message.body) ? prefetcher : handler)?.handle(message),
     ),
     bus.subscribe(subjects.node(id, 'probe'), (message) => {
-      if (host.answersProbeRequests) void prober.answer(message);
+      if (host.answersProbeRequests) void prober.handle(message);
     }),
   ];
   const report = async (): Promise<void> => {

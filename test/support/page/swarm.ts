@@ -6,7 +6,7 @@ import type {
   PageNode,
   PastEvent,
   PageService,
-  TroubleRow,
+  ProblemRow,
   Whole,
 } from '../../../dashboard/model/protocol.ts';
 import { cellState } from '../../../dashboard/model/protocol.ts';
@@ -30,7 +30,7 @@ export interface Draft {
   services: PageService[];
   networks: { id: string; name: string }[];
   cells: CellRow[];
-  troubles: TroubleRow[];
+  troubles: ProblemRow[];
   load: [number, number, number, number][];
   events: PastEvent[];
   hostname: string;

@@ -162,11 +162,11 @@ test('events of tasks are kept apart, so that many of them take no other away', 
   const recorder = new Recorder(() => 1);
   recorder.take([service(aService(), undefined)]);
   const ended = { kind: 'task', id: 't1', before: aTask(), after: undefined } as const;
-  for (let i = 0; i < 3 * limits.taskEventsKept; i++) recorder.take([ended]);
+  for (let i = 0; i < 3 * limits.taskEventsRetained; i++) recorder.take([ended]);
   const kept = recorder.between(0n, 2n ** 63n).map(({ type }) => type);
   expect(kept.filter((type) => type === 'service')).toHaveLength(1);
-  expect(kept.length).toBeGreaterThan(limits.taskEventsKept);
-  expect(kept.length).toBeLessThanOrEqual(2 * limits.taskEventsKept + 1);
+  expect(kept.length).toBeGreaterThan(limits.taskEventsRetained);
+  expect(kept.length).toBeLessThanOrEqual(2 * limits.taskEventsRetained + 1);
 });
 
 test('the last 256 events are kept', () => {

@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
-import { lostLeadership, noAnswer, noLeader } from '../../../actors/manager/faults.ts';
-import { replyAgain } from '../../../api/idempotency.ts';
+import { lostLeadership, noResponse, noLeader } from '../../../actors/manager/faults.ts';
+import { replyIfAlreadyApplied } from '../../../api/idempotency.ts';
 import type { LocalSwarm } from '../../../api/ports.ts';
 import { Fault } from '../../../domain/common/errors.ts';
 
 test.each([
   [noLeader(), 'no-leader', 0],
   [lostLeadership(), 'lost-leadership', 1],
-  [noAnswer(), 'no-answer', 1],
+  [noResponse(), 'no-answer', 1],
   // an earlier attempt of this request may be the cause
   [new Fault('AlreadyExists', 'name conflicts'), 'no-leader', 1],
 ])(
@@ -18,7 +18,7 @@ test.each([
       waits += 1;
       return Promise.reject(noLeader());
     };
-    const reply = replyAgain(
+    const reply = replyIfAlreadyApplied(
       { read } as unknown as LocalSwarm,
       { by: 'test', idempotencyKey: 'key' },
       error,

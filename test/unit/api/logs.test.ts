@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { mergeDetails, remark, withTaskDetails } from '../../../api/logs/line.ts';
+import { mergeDetails, noticeLine, withTaskDetails } from '../../../api/logs/line.ts';
 import { checkStreams, logOptionsOf } from '../../../api/logs/options.ts';
 import { Query } from '../../../api/http/query.ts';
 import { aTask, nodeId, serviceId, taskId } from '../../support/api.ts';
@@ -13,7 +13,7 @@ test.each([
 ])('a line of our own looks like the others (%s, %s)', (timestamps, details, expected) => {
   const at = Date.UTC(2026, 10, 30, 14, 25, 4, 120);
   expect(
-    Buffer.from(remark('natswarm: hello', aTask(), { timestamps, details }, at)).toString(),
+    Buffer.from(noticeLine('natswarm: hello', aTask(), { timestamps, details }, at)).toString(),
   ).toBe(expected);
 });
 

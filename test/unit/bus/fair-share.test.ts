@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { loser, surplus, type Unauthenticated } from '../../../domain/common/fair-share.ts';
+import {
+  connectionToClose,
+  surplusConnections,
+  type Unauthenticated,
+} from '../../../domain/common/fair-share.ts';
 
 /** Connections of some addresses, mixed; the ID says how old. */
 function held(counts: Readonly<Record<string, number>>): readonly Unauthenticated[] {
@@ -12,7 +16,7 @@ function held(counts: Readonly<Record<string, number>>): readonly Unauthenticate
 
 function kept(counts: Readonly<Record<string, number>>, max: number, perAddressMin = 2): object {
   const strangers = held(counts);
-  const gone = new Set(surplus(strangers, { max, perAddressMin }));
+  const gone = new Set(surplusConnections(strangers, { max, perAddressMin }));
   const left: Record<string, number> = {};
   for (const { id, address } of strangers)
     if (!gone.has(id)) left[address] = (left[address] ?? 0) + 1;
@@ -20,7 +24,7 @@ function kept(counts: Readonly<Record<string, number>>, max: number, perAddressM
 }
 
 test('nobody goes while there is room', () => {
-  expect(surplus([], { max: 0, perAddressMin: 0 })).toEqual([]);
+  expect(surplusConnections([], { max: 0, perAddressMin: 0 })).toEqual([]);
   expect(kept({ a: 99, b: 1 }, 100)).toEqual({ a: 99, b: 1 });
 });
 
@@ -36,8 +40,8 @@ test('very many addresses keep a few each', () => {
 
 test('the oldest of an address go', () => {
   const strangers = [7, 8, 9, 10].map((id) => ({ id, address: 'a' }));
-  expect(surplus(strangers, { max: 3, perAddressMin: 1 })).toEqual([7]);
-  expect(surplus(strangers, { max: 1, perAddressMin: 1 })).toEqual([7, 8, 9]);
+  expect(surplusConnections(strangers, { max: 3, perAddressMin: 1 })).toEqual([7]);
+  expect(surplusConnections(strangers, { max: 1, perAddressMin: 1 })).toEqual([7, 8, 9]);
 });
 
 test('addresses of one network of IPv6 are one', () => {
@@ -59,8 +63,8 @@ test('addresses of one network of IPv6 are one', () => {
 
 test('one too many: the oldest of who holds most, and where all hold as much the oldest', () => {
   const of = (...addresses: string[]) => addresses.map((address, id) => ({ id, address }));
-  expect(loser([])).toBeUndefined();
-  expect(loser(of('a', 'b', 'c'))?.id).toBe(0);
-  expect(loser(of('a', 'b', 'c', 'b'))?.id).toBe(1);
-  expect(loser(of('a', '2001:db8::1', 'b', '2001:db8::2'))?.id).toBe(1);
+  expect(connectionToClose([])).toBeUndefined();
+  expect(connectionToClose(of('a', 'b', 'c'))?.id).toBe(0);
+  expect(connectionToClose(of('a', 'b', 'c', 'b'))?.id).toBe(1);
+  expect(connectionToClose(of('a', '2001:db8::1', 'b', '2001:db8::2'))?.id).toBe(1);
 });

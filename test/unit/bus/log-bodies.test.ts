@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
-import { feedAnswerFrom } from '../../../bus/feed-bodies.ts';
-import { logAskFrom } from '../../../bus/log-bodies.ts';
+import { feedResponseFrom } from '../../../bus/feed-bodies.ts';
+import { logRequestFrom } from '../../../bus/log-bodies.ts';
 import { limits } from '../../../domain/common/limits.ts';
 
 const options = {
@@ -17,14 +17,14 @@ const next = {
   ask: 'next',
   stream: 's1',
   seq: 1,
-  bytes: limits.logAnswerBytesMax,
+  bytes: limits.logResponseBytesMax,
   holdMs: limits.logHoldMsMax,
 };
 
 test.each([open, next, { ask: 'keep', stream: 's1' }, { ask: 'close', stream: 's1' }])(
   '%j is asked',
   (body) => {
-    expect(logAskFrom({ ...body, more: 1 })).toEqual(body);
+    expect(logRequestFrom({ ...body, more: 1 })).toEqual(body);
   },
 );
 
@@ -47,21 +47,21 @@ test.each([
   { ...next, seq: 0 },
   { ...next, seq: 1.5 },
   { ...next, bytes: 0 },
-  { ...next, bytes: limits.logAnswerBytesMax + 1 },
+  { ...next, bytes: limits.logResponseBytesMax + 1 },
   { ...next, holdMs: limits.logHoldMsMax + 1 },
   { ...next, holdMs: Number.NaN },
   { ask: 'keep' },
 ])('%j is no question', (body) => {
-  expect(logAskFrom(body)).toBeUndefined();
+  expect(logRequestFrom(body)).toBeUndefined();
 });
 
 const answer = { ok: true, at: 5, frames: new Uint8Array(3), end: false };
-const most = limits.logAnswerBytesMax + limits.logFrameBytesMax;
+const most = limits.logResponseBytesMax + limits.logFrameBytesMax;
 test('answers are checked, for any node could send them', () => {
-  expect(feedAnswerFrom({ ...answer, more: 1 })).toEqual(answer);
-  expect(feedAnswerFrom({ ...answer, frames: new Uint8Array(most) })).toBeDefined();
+  expect(feedResponseFrom({ ...answer, more: 1 })).toEqual(answer);
+  expect(feedResponseFrom({ ...answer, frames: new Uint8Array(most) })).toBeDefined();
   const error = { code: 'NotFound', message: 'x'.repeat(1_000_000) };
-  expect(feedAnswerFrom({ ok: false, error })).toEqual({
+  expect(feedResponseFrom({ ok: false, error })).toEqual({
     ok: false,
     error: { code: 'NotFound', message: 'x'.repeat(limits.statusTextLengthMax), origin: 'manager' },
   });
@@ -69,7 +69,7 @@ test('answers are checked, for any node could send them', () => {
 
 test('why a log is not read is printed with it', () => {
   const error = { code: 'Unavailable', message: 'a\u001b[2J\u009bb\nc' };
-  expect(feedAnswerFrom({ ok: false, error })).toMatchObject({
+  expect(feedResponseFrom({ ok: false, error })).toMatchObject({
     error: { message: 'a\ufffd[2J\ufffdb\nc' },
   });
 });
@@ -85,5 +85,5 @@ test.each([
   { ok: false },
   { ok: false, error: { code: 5, message: 'x' } },
 ])('%p is no answer', (body) => {
-  expect(feedAnswerFrom(body)).toBeUndefined();
+  expect(feedResponseFrom(body)).toBeUndefined();
 });

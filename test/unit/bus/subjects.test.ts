@@ -51,16 +51,16 @@ test.each([
   ['natswarm.v1.command.service.create', 'natswarm.v1.leader', false],
   ['natswarm.v1.manager.m1.beat', '$SYS.REQ.USER.AUTH', false],
 ])('an answer to %s at %s: %s', (subject, reply, allowed) => {
-  expect(subjects.mayAnswer(subject, reply)).toBe(allowed);
+  expect(subjects.isAllowedReply(subject, reply)).toBe(allowed);
 });
 
 test('a question to an actor is put to the program that it is for', () => {
-  const asked = subjects.asked('by+stander', 'till', 'get');
-  expect(subjects.put(asked)).toEqual({
+  const asked = subjects.actorRequest('by+stander', 'till', 'get');
+  expect(subjects.forwardTarget(asked)).toEqual({
     subject: 'natswarm.v1.put.by+stander.till.get',
     client: 'by+stander',
   });
-  expect(subjects.answer('by.stander', 'r', '1')).toBe('natswarm.v1.answer.by+stander.r.1');
+  expect(subjects.actorResponse('by.stander', 'r', '1')).toBe('natswarm.v1.answer.by+stander.r.1');
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import { joinWrites } from '../../../bus/nats/dialer.ts';
+import { coalesceWrites } from '../../../bus/nats/dialer.ts';
 
 /** A socket, and what each of its system calls would have taken. */
 function recorded() {
@@ -16,7 +16,7 @@ function recorded() {
       done();
     },
   });
-  joinWrites(socket);
+  coalesceWrites(socket);
   return { socket, writes };
 }
 

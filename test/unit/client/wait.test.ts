@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Unresponsive } from '../../../client/ask-daemon.ts';
+import { Unresponsive } from '../../../client/daemon-request.ts';
 import { isUnavailable, retry, waitFor } from '../../../client/wait.ts';
 import { HttpError } from '../../../lib/http-error.ts';
 
@@ -30,7 +30,7 @@ test.each(['no-leader', 'lost-leadership', 'no-answer'])(
 );
 
 test('a request is repeated while the daemon is unavailable, but not after a refusal', async () => {
-  const patience = { limitMs: 60_000, mayPass: isUnavailable };
+  const patience = { limitMs: 60_000, isRetryable: isUnavailable };
   expect(await retry(failingOnce(new HttpError(503, 'starting')), patience)).toBe('ready');
   await expect(retry(failingOnce(new HttpError(500, 'refused')), patience)).rejects.toThrow(
     'refused',

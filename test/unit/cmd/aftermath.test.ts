@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import type { Deps } from '../../../api/call.ts';
 import { serviceStatusHandlers } from '../../../api/operations/service-status.ts';
-import { socketHost } from '../../../client/ask-daemon.ts';
+import { socketHost } from '../../../client/daemon-request.ts';
 import { aftermathOf } from '../../../cmd/release/aftermath.ts';
 import { failureReport } from '../../../compose/submit/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';

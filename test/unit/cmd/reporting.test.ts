@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
-import { socketHost } from '../../../client/ask-daemon.ts';
+import { socketHost } from '../../../client/daemon-request.ts';
 import { failureReport } from '../../../compose/submit/failure.ts';
 import { StackApi } from '../../../compose/stack-api.ts';
 import { userMessage } from '../../../client/user-message.ts';

@@ -132,7 +132,7 @@ test('what the memory of events cannot hold counts as changed', async () => {
   h.events.open();
   await settle();
   const early = h.events.now();
-  for (let i = 0; i <= limits.engineEventsKept; i += 1) stream.push(die(`c${i}`));
+  for (let i = 0; i <= limits.engineEventsRetained; i += 1) stream.push(die(`c${i}`));
   await settle();
   expect(h.events.isUnchanged('never heard of', early)).toBe(false);
   expect(h.events.isUnchanged('never heard of', h.events.now())).toBe(true);
@@ -144,7 +144,7 @@ test('remembers a bounded number of signals', async () => {
   h.client.on('GET events', stream);
   h.events.open();
   await settle();
-  for (let i = 0; i <= limits.engineEventsKept; i += 1)
+  for (let i = 0; i <= limits.engineEventsRetained; i += 1)
     stream.push({ ...die(`c${i}`), Action: 'stop' });
   await settle();
   expect([h.events.signalOf('c0'), h.events.signalOf('c1')]).toEqual([undefined, 'stop']);

@@ -97,7 +97,7 @@ test('a silent registry holds up for a bounded time who has the image', async ()
   h.client.on('GET json', {});
   const refreshed = h.images.refresh('web:1', undefined, scope());
   await settle();
-  h.clock.advance(limits.pullAnswerMs);
+  h.clock.advance(limits.pullResponseMs);
   await settle();
   expect(h.client.calls).toEqual(['POST create', 'GET json']);
   expect(h.client.seen[0]?.signal?.aborted).toBe(true);
@@ -126,7 +126,7 @@ async function silent() {
   h.client.on('GET json', {});
   const first = h.images.refresh('web:1', undefined, scope());
   await settle();
-  h.clock.advance(limits.pullAnswerMs);
+  h.clock.advance(limits.pullResponseMs);
   await first;
   return h;
 }
@@ -151,7 +151,7 @@ test('it is asked again when the time is over, and remembered again if it is sil
   h.client.on('GET json', {});
   const again = h.images.refresh('web:2', undefined, scope());
   await settle();
-  h.clock.advance(limits.pullAnswerMs);
+  h.clock.advance(limits.pullResponseMs);
   await again;
   await h.images.refresh('web:3', undefined, scope());
   expect(pulls(h.client)).toBe(2);
@@ -171,13 +171,13 @@ test('starts at the same time wait together: the first silence ends the wait of 
   h.client.on('GET json', {}, {});
   const first = h.images.refresh('web:1', undefined, scope());
   await settle();
-  h.clock.advance(limits.pullAnswerMs - 1);
+  h.clock.advance(limits.pullResponseMs - 1);
   h.client.on('POST create', new Promise((_, reject) => setTimer(h, reject, 1)));
   const second = h.images.refresh('web:2', undefined, scope());
   await settle();
   h.clock.advance(1);
   await Promise.all([first, second]);
-  expect(h.clock.now()).toBe(limits.pullAnswerMs);
+  expect(h.clock.now()).toBe(limits.pullResponseMs);
 });
 
 test.each([
@@ -211,7 +211,7 @@ test('as many silent registries are remembered as the limit says', async () => {
     h.client.on('GET json', {});
     const done = h.images.refresh(name(i), undefined, scope());
     await settle();
-    h.clock.advance(limits.pullAnswerMs);
+    h.clock.advance(limits.pullResponseMs);
     await done;
   }
   h.client.on('POST create', ended());
@@ -225,7 +225,7 @@ test('who lacks the image waits as long as it takes, and so does who hears of pr
   missing.client.on('POST create', slow).on('GET json', reply(404, 'No such image'));
   const fetched = missing.images.fetch('web:1', undefined, scope());
   await settle();
-  missing.clock.advance(limits.pullAnswerMs);
+  missing.clock.advance(limits.pullResponseMs);
   await settle();
   slow.end();
   expect(await fetched).toBeUndefined();
@@ -237,7 +237,7 @@ test('who lacks the image waits as long as it takes, and so does who hears of pr
   await settle();
   stream.push({ status: 'Pulling from web' });
   await settle();
-  present.clock.advance(10 * limits.pullAnswerMs);
+  present.clock.advance(10 * limits.pullResponseMs);
   stream.end();
   await refreshed;
   expect(present.client.calls).toEqual(['POST create']);

@@ -50,13 +50,13 @@ test.each([
   ['terminal output', framedLines, (text: string) => Buffer.from(text)],
 ])('batches of %s fit into the smallest response, or have one line', async (_, cut, encode) => {
   const short = Array.from({ length: 2_000 }, (_, n) => `line ${n}\n`);
-  const lines = [...short, `${'x'.repeat(limits.logAnswerBytesMin)}\n`, ...short];
+  const lines = [...short, `${'x'.repeat(limits.logResponseBytesMin)}\n`, ...short];
   const batches: Uint8Array[] = [];
   for await (const batch of cut(bytes(Buffer.concat(lines.map(encode))))) batches.push(batch);
   expect(Buffer.concat(batches).equals(Buffer.concat(lines.map((one) => frame(1, one))))).toBe(
     true,
   );
-  const large = batches.filter(({ length }) => length > limits.logAnswerBytesMin);
+  const large = batches.filter(({ length }) => length > limits.logResponseBytesMin);
   expect(large.map((batch) => chunksIn(batch)?.length)).toEqual([1]);
   expect(batches.length).toBeLessThan(12);
 });

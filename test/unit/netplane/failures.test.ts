@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ClusterNames } from '../../../domain/orchestration/network/names.ts';
 import type { TableRow } from '../../../domain/model/network-rows.ts';
-import type { EncryptedWay } from '../../../netplane/links/encryption.ts';
+import type { TunnelControl } from '../../../netplane/links/encryption.ts';
 import { createNetplane } from '../../../netplane/netplane.ts';
 import { TableFiles } from '../../../netplane/tables/table-files.ts';
 import { TableStore } from '../../../netplane/tables/tables.ts';
@@ -66,7 +66,7 @@ test.each(['machine', 'engine', 'dns', 'tunnel'] as const)(
     const as = <T extends object>(name: string, part: T): T =>
       name === broken ? failing(part, state) : part;
     const done = (): Promise<void> => Promise.resolve();
-    const tunnel: EncryptedWay = {
+    const tunnel: TunnelControl = {
       obstacle: () => Promise.resolve(undefined),
       isUp: () => Promise.resolve(true),
       open: done,

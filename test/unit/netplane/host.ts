@@ -43,7 +43,7 @@ export class Host {
     nft: () => Promise.resolve(),
     tables: () => Promise.resolve(['ip', 'bridge']),
     conntrack: () => Promise.resolve(),
-    connections: () => Promise.resolve({ text: '', keptS: 120 }),
+    connections: () => Promise.resolve({ text: '', retentionS: 120 }),
     arrivals: () => () => undefined,
     monitor: () => () => true,
     listeners: () => Promise.resolve([]),

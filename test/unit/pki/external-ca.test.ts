@@ -10,7 +10,7 @@ import {
 import {
   acceptCrossSigned,
   acceptExternal,
-  askExternalCa,
+  queryExternalCa,
   certificateIn,
   type CfsslClient,
   crossSignBody,
@@ -183,11 +183,11 @@ test('questions of decisions', async () => {
   const failed: string[] = [];
   const report = (url: string): unknown => failed.push(url);
   const ask = (urls: readonly string[]) =>
-    askExternalCa(connect, { ask: 'answers', rootPem: root.certPem, urls }, now, report);
+    queryExternalCa(connect, { kind: 'reachable', rootPem: root.certPem, urls }, now, report);
   expect(await ask(['away', 'there'])).toBe(true);
   expect(await ask(['away'])).toBe(false);
   expect(await ask([])).toBe(false);
   expect(failed).toEqual(['away', 'away']);
-  const question = { ask: 'cross-sign', rootPem: root.certPem, newRoot: fresh } as const;
-  expect(await askExternalCa(connect, { ...question, urls: ['there'] }, now)).toBeUndefined();
+  const question = { kind: 'cross-sign', rootPem: root.certPem, newRoot: fresh } as const;
+  expect(await queryExternalCa(connect, { ...question, urls: ['there'] }, now)).toBeUndefined();
 });

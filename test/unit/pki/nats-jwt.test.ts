@@ -95,10 +95,10 @@ test('leave to respond is in Go’s units', () => {
 
 test('an answer carries a user or an error, for one connection of one server', () => {
   const to = { issuer, request: { userKey: user.publicKey, serverId: server.publicKey }, nowMs };
-  const yes = claimsOf(signAuthResponseJwt({ ...to, answer: { userJwt: 'the.user.jwt' } }));
+  const yes = claimsOf(signAuthResponseJwt({ ...to, decision: { userJwt: 'the.user.jwt' } }));
   expect(yes).toMatchObject({ aud: server.publicKey, sub: user.publicKey, iss: issuer.publicKey });
   expect(yes.nats).toEqual({ type: 'authorization_response', version: 2, jwt: 'the.user.jwt' });
-  const no = claimsOf(signAuthResponseJwt({ ...to, answer: { error: 'expired' } }));
+  const no = claimsOf(signAuthResponseJwt({ ...to, decision: { error: 'expired' } }));
   expect(no.nats).toEqual({ type: 'authorization_response', version: 2, error: 'expired' });
 });
 
@@ -108,9 +108,9 @@ test('refuses to sign for or with keys of another kind', () => {
   expect(codeOf(() => signUserJwt({ ...options, issuer: user }))).toBe('bad-nkey');
   const swapped = { userKey: serverId, serverId: user.publicKey };
   const answer = { error: 'x' };
-  expect(codeOf(() => signAuthResponseJwt({ issuer, request: swapped, nowMs, answer }))).toBe(
-    'bad-nkey',
-  );
+  expect(
+    codeOf(() => signAuthResponseJwt({ issuer, request: swapped, nowMs, decision: answer })),
+  ).toBe('bad-nkey');
 });
 
 test('reads a server’s request', () => {

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as v from 'valibot';
 import { jobNameOf } from '../../../api/operations/dispatch.ts';
-import { rootRightsIn } from '../../../domain/interface/clients/rights.ts';
+import { rootPermissionsIn } from '../../../domain/interface/clients/permissions.ts';
 import { limits } from '../../../domain/common/limits.ts';
 import type { Definition } from '../../../domain/interface/operations/definition.ts';
 import { busOperations } from '../../../domain/interface/operations/mod.ts';
@@ -108,7 +108,7 @@ describe.each([
   );
 
   test('is not root-equivalent, and receives no events', async () => {
-    expect(rootRightsIn([right])).toEqual([]);
+    expect(rootPermissionsIn([right])).toEqual([]);
     expect((await swarm.call('client.self', {})).Events).toEqual([]);
   });
 

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { EventFeed, toldEvent } from '../../../api/clients/event-feed.ts';
+import { EventFeed, toClientEvent } from '../../../api/clients/event-feed.ts';
 import { filterError, matchesFilter } from '../../../domain/interface/events/filter.ts';
 import type { RecordPlace } from '../../../domain/common/record-place.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
@@ -19,10 +19,10 @@ function manager() {
   const refusals: ((error: SwarmError) => void)[] = [];
   const pageAfter = (from: RecordPlace): object => {
     const page = feed.after(from, () => true);
-    return { ...page, events: page.events.map(toldEvent), isWhole: feed.knows(from) };
+    return { ...page, events: page.events.map(toClientEvent), isWhole: feed.hasEventsAfter(from) };
   };
   const link = {
-    askAgain: (name: string, from: RecordPlace) =>
+    requestWithRetry: (name: string, from: RecordPlace) =>
       Promise.resolve({
         result:
           name === 'client.self' ? { Events: ['natswarm.v1.event.*.*.*.*'] } : pageAfter(from),
@@ -35,7 +35,7 @@ function manager() {
       return ignore();
     },
     subscribe: ignore,
-    onReturn: ignore,
+    onReconnect: ignore,
     onClose: ignore,
   } as unknown as ClientLink;
   const ids = async (options: EventOptions): Promise<readonly string[]> => {

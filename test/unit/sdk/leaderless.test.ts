@@ -36,7 +36,7 @@ function leaderless(error: object) {
   const onWarning = (text: string): unknown => warnings.push(text);
   const link = new ClientLink('program', connection, { clock, onWarning });
   const wait = (signal?: AbortSignal) =>
-    link.withLeader(() => link.askAgain('consumer.pull', {}), signal);
+    link.withLeader(() => link.requestWithRetry('consumer.pull', {}), signal);
   return { link, wait, warnings, duringElection };
 }
 

@@ -14,9 +14,9 @@ test('a program gets a new certificate when it comes back to a cluster with othe
   let close = (): void => undefined;
   let looked = (): void => undefined;
   const link = {
-    onReturn: (listener: () => void) => (comeBack = listener),
+    onReconnect: (listener: () => void) => (comeBack = listener),
     onClose: (listener: () => void) => (close = listener),
-    ask: (operation: string, { request }: { readonly request?: string }) => {
+    queueRequest: (operation: string, { request }: { readonly request?: string }) => {
       expect(operation).toBe('client.renew');
       asked += 1;
       const Certificate = request === undefined ? '' : `certificate ${asked}`;

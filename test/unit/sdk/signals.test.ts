@@ -8,14 +8,14 @@ type Use = (swarm: AnySwarm, options: { readonly signal: AbortSignal }) => Promi
 /** A swarm whose requests get these results. Any other request waits for its signal, as during an outage. */
 function swarmWith(results: Readonly<Record<string, unknown>>) {
   const sent: object[] = [];
-  const askAgain = (operation: string, body: object, signal: CallOptions['signal']) =>
+  const requestWithRetry = (operation: string, body: object, signal: CallOptions['signal']) =>
     new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       sent.push(body);
       if (operation in results) resolve({ result: results[operation], index: 1 });
       else signal?.addEventListener('abort', () => reject(signal.reason as Error));
     });
-  return { swarm: new AnySwarm({ askAgain } as unknown as ClientLink), sent };
+  return { swarm: new AnySwarm({ requestWithRetry } as unknown as ClientLink), sent };
 }
 
 /** Aborts a call once it waits. Resolves with its outcome, or with `waiting` if that takes a timer. */

@@ -27,7 +27,7 @@ interface Cut {
 }
 
 /** An agent that is connected replies within this time, ms. */
-const answerMs = 500;
+const requestTimeoutMs = 500;
 /** A manager that has acknowledged no heartbeat for this long is unreachable, ms. */
 const managerAwayMs = 2_000;
 const probeEveryMs = 2_000;
@@ -65,7 +65,7 @@ async function mayBeSearching(ports: AbsencePorts, nodeId: string): Promise<bool
   if (isOtherManager && clock.now() - (acknowledgedAt(nodeId) ?? -Infinity) > managerAwayMs)
     return false;
   try {
-    await bus.request(subjects.node(nodeId, 'tree'), { rows: 1 }, answerMs);
+    await bus.request(subjects.node(nodeId, 'tree'), { rows: 1 }, requestTimeoutMs);
     return true;
   } catch (error) {
     return error instanceof BusError && error.code !== 'timeout';

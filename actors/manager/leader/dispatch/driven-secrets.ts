@@ -1,5 +1,5 @@
 import type {
-  DependencyAnswer,
+  DependencyResponse,
   DrivenSecret,
 } from '../../../../domain/orchestration/sessions/dependency.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
@@ -36,7 +36,7 @@ export class DrivenSecrets {
   }
 
   /** Returns a secret's content for one task. Rejects with the reason `driver-failed`, or with `Unavailable` if the node should retry. */
-  async contentOf(secret: DrivenSecret): Promise<DependencyAnswer> {
+  async contentOf(secret: DrivenSecret): Promise<DependencyResponse> {
     const { request, isTemplate } = secret;
     const key = `${request.TaskID} ${request.SecretName}`;
     const call = this.#calls.get(key) ?? this.#begin(key, secret);
@@ -56,7 +56,7 @@ export class DrivenSecrets {
     const call = this.#queues.run(secret.driver, () => this.#fetch(secret));
     this.#calls.set(key, call);
     const expire = (): void => {
-      clock.setTimeout(() => this.#forget(key, call), limits.secretKeptMs);
+      clock.setTimeout(() => this.#forget(key, call), limits.secretRetentionMs);
     };
     call.then(expire, expire);
     return call;

@@ -1,10 +1,10 @@
-import { sourcesAskFrom } from '../../../../bus/image-bodies.ts';
+import { sourcesRequestFrom } from '../../../../bus/image-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
 import { assignmentOf } from '../../../../domain/orchestration/sessions/assignments.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
-import { sourcesOfOne } from '../../../../domain/orchestration/images/offer.ts';
+import { sourcesOfBestImage } from '../../../../domain/orchestration/images/offer.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import { isTerminal } from '../../../../domain/common/task-state.ts';
 import { ImageSearch } from '../../remote/image-search.ts';
@@ -20,11 +20,11 @@ export class ImageSources {
     this.#search = new ImageSearch({ bus, clock });
   }
 
-  answer({ subject, body, reply }: BusMessage): Promise<void> {
+  handle({ subject, body, reply }: BusMessage): Promise<void> {
     return respond(reply, async () => {
       const { store } = this.#replica;
       const nodeId = subjects.agentOf(subject);
-      const taskId = sourcesAskFrom(body);
+      const taskId = sourcesRequestFrom(body);
       if (taskId === undefined) throw new Fault('InvalidArgument', 'malformed question');
       const task = assignmentOf(store, nodeId, taskId);
       if (task === undefined || isTerminal(task.status.state))
@@ -33,7 +33,10 @@ export class ImageSources {
       const { sources: found, silent } = await this.#search.find(store, Image, LocalImages);
       const platform = store.node(nodeId)?.description?.platform;
       const others = found.filter((source) => source.nodeId !== nodeId);
-      const sources = sourcesOfOne(others, platform, LocalImages).slice(0, limits.imageSourcesMax);
+      const sources = sourcesOfBestImage(others, platform, LocalImages).slice(
+        0,
+        limits.imageSourcesMax,
+      );
       if (sources.length === 0 && silent.length > 0)
         throw new Fault('Unavailable', `node ${silent[0]} did not respond`);
       return { sources };

@@ -1,4 +1,4 @@
-import { dependencyAskFrom } from '../../../../bus/dependency-bodies.ts';
+import { dependencyRequestFrom } from '../../../../bus/dependency-bodies.ts';
 import type { BusMessage, Unsubscribe } from '../../../../bus/ports.ts';
 import {
   type Heartbeat,
@@ -11,9 +11,9 @@ import { subjects } from '../../../../bus/subjects.ts';
 import { respond, wireFault } from '../../../../bus/wire-fault.ts';
 import { dependencyFor } from '../../../../domain/orchestration/sessions/dependency.ts';
 import { taskReports } from '../../../../domain/orchestration/sessions/reports.ts';
-import { reportsWait } from '../../../../domain/common/disk-room.ts';
+import { reportsDelayedFault } from '../../../../domain/common/disk-space.ts';
 import { errorText, Fault } from '../../../../domain/common/errors.ts';
-import { upgraded, versionBefore } from '../../../../domain/store/format/format.ts';
+import { upgraded, unversioned } from '../../../../domain/store/format/format.ts';
 import { wireFormat } from '../../../../domain/store/format/formats.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { Clock } from '../../../../lib/clock.ts';
@@ -69,7 +69,7 @@ export class NodeMessages {
       admission.listen('leave', (message) => this.#onLeave(message)),
       admission.listen('dependency', (message) => this.#onDependency(message)),
       admission.listen('image', (message) =>
-        background(images.answer(message), ports.report, 'image_not_sought'),
+        background(images.handle(message), ports.report, 'image_not_sought'),
       ),
     ];
   }
@@ -106,14 +106,14 @@ export class NodeMessages {
 
   #onStatus({ subject, body, reply }: BusMessage): void {
     if (reply === undefined) return;
-    const { room, committer, report } = this.#ports;
+    const { diskSpace, committer, report } = this.#ports;
     const member = subjects.agentOf(subject);
-    const answered = respond(reply, async () => {
+    const responded = respond(reply, async () => {
       const updates = statusUpdatesFrom(body);
       if (updates === undefined) throw new Fault('InvalidArgument', 'malformed report');
-      if (room() !== 'enough') {
-        report('status_refused', { member, error: reportsWait().message }, 'warn');
-        throw reportsWait();
+      if (diskSpace() !== 'enough') {
+        report('status_refused', { member, error: reportsDelayedFault().message }, 'warn');
+        throw reportsDelayedFault();
       }
       const { result: foreign } = await committer.propose((view, ctx) => {
         const { changes, foreign: result } = taskReports(view, ctx, member, updates);
@@ -121,7 +121,7 @@ export class NodeMessages {
       });
       this.#reportForeign(member, foreign);
     });
-    background(answered, report, 'status_not_answered');
+    background(responded, report, 'status_not_answered');
   }
 
   #reportForeign(member: string, [task, ...others]: readonly string[]): void {
@@ -132,16 +132,16 @@ export class NodeMessages {
   }
 
   #onDependency({ subject, body, reply }: BusMessage): void {
-    const answered = respond(reply, async () => {
-      const ask = dependencyAskFrom(body);
-      if (ask === undefined) throw new Fault('InvalidArgument', 'malformed question');
+    const responded = respond(reply, async () => {
+      const request = dependencyRequestFrom(body);
+      if (request === undefined) throw new Fault('InvalidArgument', 'malformed question');
       const nodeId = subjects.agentOf(subject);
-      const found = dependencyFor(this.#ports.replica.store, nodeId, ask);
+      const found = dependencyFor(this.#ports.replica.store, nodeId, request);
       if ('clientTaskId' in found)
-        return this.#certificates.sign(nodeId, found.clientTaskId, ask.request ?? '');
+        return this.#certificates.sign(nodeId, found.clientTaskId, request.request ?? '');
       return 'driver' in found ? this.#secrets.contentOf(found) : found;
     });
-    background(answered, this.#ports.report, 'dependency_not_answered');
+    background(responded, this.#ports.report, 'dependency_not_answered');
   }
 
   /** Handles a heartbeat or a stop notice. Invalid ones are ignored without a reply, because another heartbeat follows. */
@@ -156,21 +156,21 @@ export class NodeMessages {
   /** Records that a node's daemon is stopping. Each notice costs a record, so repeated ones are only acknowledged. */
   #onStop(member: string, reply: BusMessage['reply']): void {
     const isKnown = this.#ports.replica.store.node(member)?.stoppedAt !== undefined;
-    const answered = respond(reply, async () =>
+    const responded = respond(reply, async () =>
       isKnown ? undefined : this.#records.stops(member),
     );
-    background(answered, this.#ports.report, 'stop_not_answered');
+    background(responded, this.#ports.report, 'stop_not_answered');
   }
 
   /** Records that a node leaves, even while its actor restarts. The agent repeats the notice until the commit is acknowledged. */
   #onLeave({ subject, reply }: BusMessage): void {
     const { registry, report } = this.#ports;
     const member = subjects.agentOf(subject);
-    const taken = (): void => reply?.({ ok: true });
-    if (registry.send(nodeAddress(member), { type: 'leave', reply: taken })) return;
+    const acknowledge = (): void => reply?.({ ok: true });
+    if (registry.send(nodeAddress(member), { type: 'leave', reply: acknowledge })) return;
     this.#records
       .left(member)
-      .then(taken, (error: unknown) =>
+      .then(acknowledge, (error: unknown) =>
         report('leave_not_committed', { member, error: errorText(error) }),
       );
   }
@@ -181,7 +181,7 @@ function checkedHello(body: unknown): Hello {
   const hello = helloFrom(body);
   if (hello === undefined) throw new Fault('InvalidArgument', 'malformed hello');
   try {
-    upgraded(wireFormat, hello.wire ?? versionBefore, hello);
+    upgraded(wireFormat, hello.wire ?? unversioned, hello);
     return hello;
   } catch (error) {
     throw new Fault('FailedPrecondition', errorText(error));

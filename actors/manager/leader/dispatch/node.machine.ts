@@ -1,7 +1,7 @@
 import { assertEvent, assign, fromPromise, setup, type SnapshotFrom } from 'xstate';
 import type { Assign, Heartbeat, Hello, HelloReply, LeaderTerm } from '../../../../bus/protocol.ts';
 import { wireFault } from '../../../../bus/wire-fault.ts';
-import type { EngineTrouble } from '../../../../domain/orchestration/sessions/engine-status.ts';
+import type { EngineProblem } from '../../../../domain/orchestration/sessions/engine-status.ts';
 import type { HeartbeatPeriod } from '../../../../domain/orchestration/sessions/heartbeat.ts';
 import { searchMs } from '../../../../domain/orchestration/sessions/leader-search.ts';
 import { newestLevel } from '../../../../domain/store/format/levels.ts';
@@ -22,7 +22,7 @@ export interface SessionPorts {
   /** Commits the hello; resolves when the node is ready in the store. */
   readonly ready: (nodeId: string, hello: Hello) => Promise<void>;
   /** Receives with each heartbeat of the session why the node's engine is down, or undefined. */
-  readonly engine: (nodeId: string, trouble: EngineTrouble | undefined) => void;
+  readonly engine: (nodeId: string, problem: EngineProblem | undefined) => void;
   /** Resolves when the node counts as lost: this leader has no backlog, and the node cannot still be reconnecting since `cutAt`. */
   readonly isGone: (nodeId: string, cutAt: number | undefined, scope: AbortSignal) => Promise<void>;
   /** Commits that the node is down, unless it is heard again before that is proposed. */
@@ -124,7 +124,7 @@ export const nodeMachine = setup({
     hear: provided(),
     tell: ({ context }, ids: readonly string[]) => context.feed?.add(ids),
     noteHeartbeat: ({ context }, { seq }: HeartbeatEvent) =>
-      context.feed?.take(seq ?? Number.MAX_SAFE_INTEGER),
+      context.feed?.acknowledge(seq ?? Number.MAX_SAFE_INTEGER),
   },
   guards: {
     isDeaf: () => false,
@@ -327,7 +327,7 @@ export function checkHeartbeats({ clock }: SessionPorts, actor: NodeActor): void
 }
 
 /** Returns the time of a node's last heartbeat, ms, or undefined if it has no session or its heartbeats are overdue. */
-export function heardAt(actor: NodeActor | undefined): number | undefined {
+export function lastHeartbeatTime(actor: NodeActor | undefined): number | undefined {
   const { value, context } = (actor && snapshotOf(actor)) ?? {};
   return value === 'active' || value === 'registering' ? context?.lastHeartbeat.at : undefined;
 }

@@ -3,7 +3,7 @@ import type { Clock } from '../../../../lib/clock.ts';
 export interface AckRoundsPorts {
   readonly clock: Clock;
   /** Sends the state again to nodes that have not acknowledged it. */
-  readonly again: (nodeIds: Iterable<string>) => void;
+  readonly resend: (nodeIds: Iterable<string>) => void;
   /** Receives nodes without an acknowledgement. Returns true to stop waiting for them. */
   readonly giveUp: (nodeIds: Iterable<string>) => boolean;
 }
@@ -17,7 +17,7 @@ interface Round {
  * First pause before the state is sent again, which doubles each time, and the longest wait for nodes, ms. A busy node still sends
  * clients to a task that is about to stop; a lost one is declared down by then.
  */
-const againMs = 300;
+const resendMs = 300;
 const limitMs = 3_000;
 
 /** Tracks which nodes have yet to apply the newest state of one table. */
@@ -36,14 +36,14 @@ export class AckRounds {
     const missing = new Set(nodeIds);
     this.last = new Promise((resolve) => {
       if (missing.size === 0) return resolve();
-      const { clock, again, giveUp } = this.#ports;
+      const { clock, resend, giveUp } = this.#ports;
       let timer: number;
       const wait = (ms: number, leftMs: number): void => {
         timer = clock.setTimeout(() => {
           if (ms >= leftMs && giveUp(missing)) return end();
           if (ms < leftMs) wait(Math.min(2 * ms, leftMs - ms), leftMs - ms);
-          else wait(againMs, limitMs);
-          again(missing);
+          else wait(resendMs, limitMs);
+          resend(missing);
         }, ms);
       };
       const end = (): void => {
@@ -53,7 +53,7 @@ export class AckRounds {
       };
       const round: Round = { index, missing, end };
       this.#open.add(round);
-      wait(againMs, limitMs);
+      wait(resendMs, limitMs);
     });
   }
 

@@ -1,21 +1,25 @@
 import {
-  attachAskFrom,
-  serveAskFrom,
+  attachRequestFrom,
+  serveRequestFrom,
   tableAppliedFrom,
-  type TableNews,
-  tablesAskFrom,
+  type TableUpdate,
+  tablesRequestFrom,
 } from '../../../../bus/network-bodies.ts';
 import type { BusMessage } from '../../../../bus/ports.ts';
-import { drainAskFrom, relayRequestFrom, socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
+import {
+  drainRequestFrom,
+  relayRequestFrom,
+  socketsReportFrom,
+} from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond } from '../../../../bus/wire-fault.ts';
 import { attachmentFor } from '../../../../domain/orchestration/sessions/attachment.ts';
-import { reportsWait } from '../../../../domain/common/disk-room.ts';
+import { reportsDelayedFault } from '../../../../domain/common/disk-space.ts';
 import { daemonFault, Fault } from '../../../../domain/common/errors.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import type { TaskSockets } from '../../../../domain/model/sockets.ts';
-import { isHere } from '../../../../domain/model/task-phase.ts';
-import type { AttachAsk } from '../../../../domain/orchestration/network/attachable.ts';
+import { isLiveOnNode } from '../../../../domain/model/task-phase.ts';
+import type { AttachRequest } from '../../../../domain/orchestration/network/attachable.ts';
 import { heldNames } from '../../../../domain/orchestration/network/attached-names.ts';
 import { servingChanged } from '../../../../domain/orchestration/network/serving.ts';
 import { isInUse, tablesOfNode } from '../../../../domain/orchestration/network/table.ts';
@@ -27,13 +31,13 @@ import { aborted } from '../../../../lib/clock.ts';
 import type { ActorSpec } from '../../../../supervisors/child.ts';
 import { background } from '../../../../lib/report.ts';
 import { asyncChild } from '../../../../supervisors/run.ts';
-import { until } from '../../replica/replica.ts';
+import { waitForState } from '../../replica/replica.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import type { TermPorts } from '../ports.ts';
 import { ProxyProbes } from './proxy-probes.ts';
 import { TableFeed } from './table-feed.ts';
 
-export type NetworkFeedPorts = AdmissionPorts & Pick<TermPorts, 'room' | 'term'>;
+export type NetworkFeedPorts = AdmissionPorts & Pick<TermPorts, 'diskSpace' | 'term'>;
 
 /**
  * Returns the actor that sends nodes their network tables. A table holds one network's rows, such as its nodes and tasks. After each
@@ -59,14 +63,14 @@ class NetworkFeed {
   }
 
   async run(scope: AbortSignal): Promise<void> {
-    const answer = ({ reply }: BusMessage, work: () => Promise<object | void>): void =>
+    const handle = ({ reply }: BusMessage, work: () => Promise<object | void>): void =>
       background(respond(reply, work), this.#ports.report, 'node_not_answered');
     const off = [
       this.#ports.replica.watch((applied) => this.#observe(applied)),
       this.#admission.listen('tables', (message) => this.#onTables(message)),
       this.#admission.listen('applied', (message) => this.#onApplied(message)),
-      this.#admission.listen('serve', (message) => answer(message, () => this.#onServe(message))),
-      this.#admission.listen('attach', (message) => answer(message, () => this.#onAttach(message))),
+      this.#admission.listen('serve', (message) => handle(message, () => this.#onServe(message))),
+      this.#admission.listen('attach', (message) => handle(message, () => this.#onAttach(message))),
     ];
     await aborted(scope);
     for (const unsubscribe of off) unsubscribe();
@@ -100,8 +104,8 @@ class NetworkFeed {
         isAwaited: (nodeId) => {
           const node = replica.store.node(nodeId);
           // a node whose engine is down still has an agent, which applies tables
-          const isThere = node?.status.state === 'ready' || node?.engineAwaySince !== undefined;
-          return isThere && !this.#unresponsive.has(nodeId);
+          const hasAgent = node?.status.state === 'ready' || node?.engineAwaySince !== undefined;
+          return hasAgent && !this.#unresponsive.has(nodeId);
         },
         giveUp: (nodeIds) => {
           // Without connection or lease nothing was sent to them.
@@ -115,17 +119,17 @@ class NetworkFeed {
     return feed;
   }
 
-  #send(nodeId: string, news: TableNews): void {
+  #send(nodeId: string, news: TableUpdate): void {
     const { bus, mayServe, term } = this.#ports;
     if (mayServe()) bus.publish(subjects.node(nodeId, 'network'), { ...term, ...news });
   }
 
   #onTables({ subject, body }: BusMessage): void {
     const nodeId = subjects.agentOf(subject);
-    const ask = tablesAskFrom(body);
-    if (ask === undefined) return;
+    const request = tablesRequestFrom(body);
+    if (request === undefined) return;
     this.#unresponsive.delete(nodeId);
-    const { networkId = '', digests = [] } = ask;
+    const { networkId = '', digests = [] } = request;
     const networks = tablesOfNode(this.#ports.replica.store, nodeId);
     if (networks.has(networkId)) this.#send(nodeId, this.#feedOf(networkId).rowsFor(digests));
     else {
@@ -148,14 +152,14 @@ class NetworkFeed {
    */
   async #onServe({ subject, body }: BusMessage): Promise<object | void> {
     const [nodeId, { committer, replica }] = [subjects.agentOf(subject), this.#ports];
-    const draining = drainAskFrom(body);
+    const draining = drainRequestFrom(body);
     if (draining) return drainTermsOf(replica.store, nodeId, draining.taskId);
     const probe = relayRequestFrom(body);
     if (probe) return this.#probes.relay(replica.store, nodeId, probe);
-    const ask = this.#checked(serveAskFrom(body) ?? socketsReportFrom(body));
-    if ('sockets' in ask) return this.#onSockets(nodeId, ask.taskId, ask.sockets);
+    const request = this.#checked(serveRequestFrom(body) ?? socketsReportFrom(body));
+    if ('sockets' in request) return this.#onSockets(nodeId, request.taskId, request.sockets);
     const { result: networks } = await committer.propose((view) =>
-      servingChanged(view, nodeId, ask.taskId, ask.serving),
+      servingChanged(view, nodeId, request.taskId, request.serving),
     );
     await Promise.all(networks.map((id) => this.#feedOf(id).settled()));
   }
@@ -168,43 +172,43 @@ class NetworkFeed {
   }
 
   async #onAttach({ subject, body }: BusMessage): Promise<object> {
-    const ask = this.#checked(attachAskFrom(body));
-    return { task: await createAttachment(this.#ports, subjects.agentOf(subject), ask) };
+    const request = this.#checked(attachRequestFrom(body));
+    return { task: await createAttachment(this.#ports, subjects.agentOf(subject), request) };
   }
 
   /** Returns a parsed request. Throws a `Fault` if it is malformed, or if the managers' disks have no space for its record. */
-  #checked<T>(ask: T | undefined): T {
-    if (ask === undefined) throw new Fault('InvalidArgument', 'malformed question');
-    if (this.#ports.room() !== 'enough') throw reportsWait();
-    return ask;
+  #checked<T>(request: T | undefined): T {
+    if (request === undefined) throw new Fault('InvalidArgument', 'malformed question');
+    if (this.#ports.diskSpace() !== 'enough') throw reportsDelayedFault();
+    return request;
   }
 }
 
 type AttachmentPorts = Pick<TermPorts, 'replica' | 'committer' | 'clock' | 'report'>;
 
 /** How long an attachment waits for the allocator and the scheduler, ms. */
-const patienceMs = 10_000;
+const attachTimeoutMs = 10_000;
 
 /** Creates the task that attaches a container of the node to networks. Rejects with a `Fault`. */
 async function createAttachment(
   ports: AttachmentPorts,
   nodeId: string,
-  ask: AttachAsk,
+  request: AttachRequest,
 ): Promise<Task> {
   const { clock, committer, replica, report } = ports;
   const { result } = await committer.propose((view, ctx) => {
-    const { changes, result: id } = attachmentFor(view, ctx, nodeId, ask);
-    return { changes, result: { id, held: heldNames(view, nodeId, ask) } };
+    const { changes, result: id } = attachmentFor(view, ctx, nodeId, request);
+    return { changes, result: { id, held: heldNames(view, nodeId, request) } };
   });
   const { id, held } = result;
   if (held.length > 0) {
     const why = 'containers of other nodes have these names, and keep them';
     report('names_held', { member: nodeId, names: held.join(', '), why }, 'warn');
   }
-  await until(replica, () => isHere(replica.store.task(id)), clock, patienceMs);
+  await waitForState(replica, () => isLiveOnNode(replica.store.task(id)), clock, attachTimeoutMs);
   const task = replica.store.task(id);
   const why = task?.status.err ?? 'timed out allocating an address for the container';
-  if (isHere(task)) return task;
+  if (isLiveOnNode(task)) return task;
   await committer.propose(() => ({
     changes: [{ op: 'delete', kind: 'task', id }],
     result: undefined,

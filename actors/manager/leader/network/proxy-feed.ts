@@ -2,16 +2,16 @@ import type { BusMessage } from '../../../../bus/ports.ts';
 import {
   type ChecksReport,
   checksReportFrom,
-  type SitesAsk,
-  sitesAskFrom,
+  type SitesRequest,
+  sitesRequestFrom,
   type SitesReply,
 } from '../../../../bus/proxy-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { respond, wireFault } from '../../../../bus/wire-fault.ts';
-import { reportsWait } from '../../../../domain/common/disk-room.ts';
+import { reportsDelayedFault } from '../../../../domain/common/disk-space.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
 import { proxyId } from '../../../../domain/model/proxy.ts';
-import { isHere } from '../../../../domain/model/task-phase.ts';
+import { isLiveOnNode } from '../../../../domain/model/task-phase.ts';
 import { frontSettingsOf } from '../../../../domain/proxy/arguments.ts';
 import { isBackendDue } from '../../../../domain/proxy/backends.ts';
 import { sitesChecked } from '../../../../domain/proxy/checks.ts';
@@ -27,7 +27,7 @@ import { asyncChild } from '../../../../supervisors/run.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import type { TermPorts } from '../ports.ts';
 
-type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term' | 'room'>;
+type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term' | 'diskSpace'>;
 
 /** Changes and requests within this time are handled together, ms. */
 const settleMs = 20;
@@ -43,7 +43,7 @@ export class ProxyFeed {
   readonly #id: string;
   readonly #sites = new SiteLog();
   /** The newest request of each node. */
-  readonly #waiting = new Map<string, SitesAsk & Pick<BusMessage, 'reply'>>();
+  readonly #waiting = new Map<string, SitesRequest & Pick<BusMessage, 'reply'>>();
   readonly #changes = new ChangeSignal();
   #isStale = true;
 
@@ -59,9 +59,9 @@ export class ProxyFeed {
         const [nodeId, checks] = [subjects.agentOf(subject), checksReportFrom(body)];
         const recorded = checks && respond(reply, () => this.#record(nodeId, checks));
         if (recorded) return background(recorded, report, 'site_checks_not_recorded');
-        const ask = sitesAskFrom(body);
-        if (ask === undefined || reply === undefined) return;
-        this.#waiting.set(nodeId, { ...ask, reply });
+        const request = sitesRequestFrom(body);
+        if (request === undefined || reply === undefined) return;
+        this.#waiting.set(nodeId, { ...request, reply });
         this.#changes.notify();
       }),
       replica.watch((applied) => {
@@ -83,7 +83,7 @@ export class ProxyFeed {
   }
 
   async #record(nodeId: string, { taskId, checked }: ChecksReport): Promise<void> {
-    if (this.#ports.room() !== 'enough') throw reportsWait();
+    if (this.#ports.diskSpace() !== 'enough') throw reportsDelayedFault();
     await this.#ports.committer.propose((view) => ({
       changes: sitesChecked(view, nodeId, taskId, checked),
       result: undefined,
@@ -91,9 +91,9 @@ export class ProxyFeed {
   }
 
   #respond(): void {
-    for (const [nodeId, { reply, ...ask }] of this.#waiting) {
+    for (const [nodeId, { reply, ...request }] of this.#waiting) {
       const response = this.#runsProxy(nodeId)
-        ? this.#pageFor(ask)
+        ? this.#pageFor(request)
         : { ok: false, error: wireFault(new Fault('NotFound', 'this node runs no proxy')) };
       if (response === undefined) continue;
       this.#waiting.delete(nodeId);
@@ -105,11 +105,11 @@ export class ProxyFeed {
     const { store } = this.#ports.replica;
     const tasks = store.tasksOfService(store.get('proxy', proxyId)?.serviceId ?? '');
     return [...tasks].some(
-      (task) => task.nodeId === nodeId && isHere(task) && isWanted(task.desired),
+      (task) => task.nodeId === nodeId && isLiveOnNode(task) && isWanted(task.desired),
     );
   }
 
-  #pageFor({ feed, version }: SitesAsk): SitesReply | undefined {
+  #pageFor({ feed, version }: SitesRequest): SitesReply | undefined {
     const { store } = this.#ports.replica;
     const thumbprint = store.get('proxy', proxyId)?.account?.thumbprint;
     const gateway = proxyNetworkNamed(store, proxyNetworkNames.plain)?.overlay?.gateway;

@@ -2,7 +2,7 @@ import { packedBytes } from '../../../../bus/codec.ts';
 import {
   packRows,
   type RowsChange,
-  type TableNews,
+  type TableUpdate,
   type TableState,
 } from '../../../../bus/network-bodies.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -13,7 +13,7 @@ import type { View } from '../../../../domain/store/view.ts';
 import { background, type Report } from '../../../../lib/report.ts';
 import { AckRounds, type AckRoundsPorts } from './ack-rounds.ts';
 
-type News<About extends TableNews['about']> = Extract<TableNews, { readonly about: About }>;
+type News<About extends TableUpdate['about']> = Extract<TableUpdate, { readonly about: About }>;
 export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'> {
   readonly view: View;
   readonly send: (nodeIds: Iterable<string>, news: News<'change'>) => void;
@@ -57,7 +57,7 @@ export class TableFeed {
     for (const row of tableOf(ports.view, networkId)) this.#put(row);
     this.#rounds = new AckRounds({
       clock: ports.clock,
-      again: (nodeIds) => this.#sent && ports.send(nodeIds, this.#sent),
+      resend: (nodeIds) => this.#sent && ports.send(nodeIds, this.#sent),
       giveUp: ports.giveUp,
     });
   }
@@ -97,12 +97,14 @@ export class TableFeed {
 
   /** Returns the next rows for a node whose buckets of rows have these digests. There are none if its table is up to date. */
   rowsFor(digests: readonly number[]): News<'rows'> {
-    const other = this.#digest.sums.flatMap((sum, i) => (sum === (digests[i] ?? 0) ? [] : i));
-    const key = other.join();
+    const differingBuckets = this.#digest.sums.flatMap((sum, i) =>
+      sum === (digests[i] ?? 0) ? [] : i,
+    );
+    const key = differingBuckets.join();
     let part = this.#parts.get(key);
     if (part === undefined) {
-      if (this.#parts.size >= limits.tablePartsKept) this.#parts.clear();
-      this.#parts.set(key, (part = this.#partOf(other)));
+      if (this.#parts.size >= limits.tablePartsCached) this.#parts.clear();
+      this.#parts.set(key, (part = this.#partOf(differingBuckets)));
     }
     return { networkId: this.#networkId, index: this.#index, ...part };
   }
@@ -113,18 +115,23 @@ export class TableFeed {
   }
 
   /** Returns the rows of as many of the given buckets as fit into one message, but at least one bucket, however large. */
-  #partOf(other: readonly number[]): Omit<News<'rows'>, 'networkId' | 'index'> {
+  #partOf(differingBuckets: readonly number[]): Omit<News<'rows'>, 'networkId' | 'index'> {
     const buckets: number[] = [];
     const rows: TableRow[] = [];
     let bytes = 0;
-    for (const bucket of other) {
+    for (const bucket of differingBuckets) {
       const held = [...this.#digest.keysIn(bucket)].flatMap((key) => this.#rowOf(key) ?? []);
       bytes += packedBytes(held);
       if (buckets.length > 0 && bytes > limits.assignPartBytesMax) break;
       buckets.push(bucket);
       rows.push(...held);
     }
-    return { about: 'rows', buckets, rows: packRows(rows), more: buckets.length < other.length };
+    return {
+      about: 'rows',
+      buckets,
+      rows: packRows(rows),
+      more: buckets.length < differingBuckets.length,
+    };
   }
 
   #schedule(isUrgent: boolean): void {
@@ -146,7 +153,7 @@ export class TableFeed {
   #flush(): void {
     this.#timer = undefined;
     const before = [...this.#nodes];
-    const change = this.#take();
+    const change = this.#takeChanges();
     const isNews = change.put.length + change.remove.length > 0;
     if (isNews || this.#sent === undefined) this.#send(change, isNews, before);
     const waiting = this.#waiting;
@@ -166,7 +173,9 @@ export class TableFeed {
       this.#parts.clear();
     }
     // a change without a predecessor makes the node compare its table, and request the rows that differ
-    const follows = isShort ? { since, change: packed } : { since: this.#index, change: nothing };
+    const follows = isShort
+      ? { since, change: packed }
+      : { since: this.#index, change: emptyChange };
     this.#sent = { about: 'change', ...this.state, ...follows };
     this.#sentAt = clock.now();
     send(new Set([...before, ...this.#nodes]), this.#sent);
@@ -175,7 +184,7 @@ export class TableFeed {
     else this.#rounds.begin(this.#index, [...this.#nodes].filter(isAwaited));
   }
 
-  #take(): RowsChange {
+  #takeChanges(): RowsChange {
     const put: TableRow[] = [];
     const remove: string[] = [];
     for (const key of this.#touched) {
@@ -203,4 +212,4 @@ export class TableFeed {
 }
 
 const nodePrefix = rowKey({ kind: 'node', id: '' });
-const nothing = packRows({ put: [], remove: [] } satisfies RowsChange);
+const emptyChange = packRows({ put: [], remove: [] } satisfies RowsChange);

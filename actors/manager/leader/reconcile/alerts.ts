@@ -4,7 +4,7 @@ import { type Alerting, alertingId, alertingOf } from '../../../../domain/model/
 import { sameData } from '../../../../domain/common/same-data.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { problems } from '../../../../domain/monitoring/problems/problems.ts';
-import { isAlerting, lookEveryMs, sendDue } from '../../alerts/send.ts';
+import { isAlerting, checkEveryMs, sendDue } from '../../alerts/send.ts';
 import type { ManagerOptions } from '../../ports.ts';
 import { nextRun } from '../next-run.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
@@ -63,7 +63,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
     async plan() {
       if (!isAlerting(view)) return { gone: false, idle: true };
       if (mayServe()) await work(alertingOf(view) as Alerting);
-      return { gone: false, idle: true, wakeAt: now() + lookEveryMs(view) };
+      return { gone: false, idle: true, wakeAt: now() + checkEveryMs(view) };
     },
   };
 }

@@ -20,7 +20,7 @@ import {
   isAsleep,
   isCounted,
   scaleRuleOf,
-  takesSentLoad,
+  takesPushedMetric,
 } from '../../../../domain/spec/labels/scale.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
@@ -62,14 +62,14 @@ export class Autoscaler implements ClusterReconciler {
   readonly #histories = new Map<string, History>();
   readonly #counts: ConnectionCounts;
   /** Services that are scaled to zero and for which a client waits. */
-  readonly #held = new Set<string>();
+  readonly #awaitedServices = new Set<string>();
   #measuredAt = Number.NEGATIVE_INFINITY;
 
   constructor(ports: AutoscalerPorts) {
     this.#ports = ports;
     this.#admission = new Admission(ports);
     this.#counts = new ConnectionCounts(ports.view, reportValidMs);
-    for (const service of ports.view.list('service')) this.#note(service);
+    for (const service of ports.view.list('service')) this.#track(service);
   }
 
   subscribe(): Unsubscribe {
@@ -83,7 +83,7 @@ export class Autoscaler implements ClusterReconciler {
   readonly observe = (applied: readonly Applied[]): boolean => {
     const before = this.#histories.size;
     for (const { kind, id, after } of applied)
-      if (kind === 'service' && after !== undefined) this.#note(after);
+      if (kind === 'service' && after !== undefined) this.#track(after);
       else if (after !== undefined) continue;
       else if (kind === 'service') this.#forget(id);
       else if (kind === 'task') this.#reported.delete(id);
@@ -97,8 +97,8 @@ export class Autoscaler implements ClusterReconciler {
   readonly plan = async (): Promise<PlanOutcome> => {
     const now = this.#ports.now();
     if (now >= this.#measuredAt + scaleEveryMs) this.#measureAll(now);
-    const held = [...this.#held];
-    this.#held.clear();
+    const held = [...this.#awaitedServices];
+    this.#awaitedServices.clear();
     const outcome = await commitPlan(this.#ports, { part: this.name }, (view) => ({
       changes: [
         ...held.flatMap((id) => planWake(view, id, now)),
@@ -115,7 +115,7 @@ export class Autoscaler implements ClusterReconciler {
     return { ...outcome, ...(this.#histories.size > 0 && { wakeAt }) };
   };
 
-  #note({ id, spec, specVersion }: Service): void {
+  #track({ id, spec, specVersion }: Service): void {
     if (scaleRuleOf(spec) === undefined) this.#forget(id);
     else if (this.#histories.get(id)?.specVersion !== specVersion)
       this.#histories.set(id, { specVersion, demands: [], usedAt: this.#ports.now() });
@@ -154,7 +154,7 @@ export class Autoscaler implements ClusterReconciler {
     const running = [...this.#ports.view.tasksOfService(id)].filter(
       ({ status }) => status.state === 'running',
     );
-    const sent = takesSentLoad(spec.Labels) ? sentUsage(this.#sent.get(id), now) : undefined;
+    const sent = takesPushedMetric(spec.Labels) ? sentUsage(this.#sent.get(id), now) : undefined;
     const usages = running.map((task) => {
       const reported = this.#reported.get(task.id);
       const isValid = reported !== undefined && reported.at > now - reportValidMs;
@@ -191,7 +191,7 @@ export class Autoscaler implements ClusterReconciler {
       return service !== undefined && isAsleep(service.spec);
     });
     for (const id of held) {
-      this.#held.add(id);
+      this.#awaitedServices.add(id);
       const history = this.#histories.get(id);
       if (history !== undefined) this.#histories.set(id, { ...history, usedAt: now() });
     }

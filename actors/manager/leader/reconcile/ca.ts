@@ -5,10 +5,10 @@ import { type Membership, membershipOf } from '../../../../domain/managers/ca/me
 import { planRotation } from '../../../../domain/managers/ca/plan-rotation.ts';
 import type { IssuerId, LocalCaTools } from '../../../../domain/managers/ca/ports.ts';
 import {
-  type CaAnswer,
-  CaInquiry,
-  type CaQuestion,
-} from '../../../../domain/managers/ca/questions.ts';
+  type ExternalCaResponse,
+  ExternalCaCalls,
+  type ExternalCaRequest,
+} from '../../../../domain/managers/ca/external-requests.ts';
 import { wantedRootPem } from '../../../../domain/managers/ca/signing.ts';
 import type { Command, CommandContext } from '../../../../domain/interface/commands/command.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -21,7 +21,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export interface CaPorts {
   readonly tools: LocalCaTools;
   /** Sends a request to external CAs. Never rejects. */
-  readonly ask: (question: CaQuestion) => Promise<CaAnswer>;
+  readonly ask: (request: ExternalCaRequest) => Promise<ExternalCaResponse>;
 }
 export interface CaReconcilerPorts extends CaPorts, ReconcilerPorts {
   readonly bus: Pick<Bus, 'publish'>;
@@ -35,7 +35,7 @@ export class CaReconciler implements ClusterReconciler {
   readonly #ports: CaReconcilerPorts;
   #notified: Membership | undefined;
   /** When each node was last sent a renewal request, ms. This limits repeats: a plan runs with every change, and a node needs some time. */
-  readonly #asked = new Map<string, number>();
+  readonly #renewalRequestedAt = new Map<string, number>();
 
   constructor(ports: CaReconcilerPorts) {
     this.#ports = ports;
@@ -48,15 +48,15 @@ export class CaReconciler implements ClusterReconciler {
     body: unknown,
     ctx: Omit<CommandContext, 'ca'>,
   ): Promise<CommandContext['ca']> {
-    const inquiry = new CaInquiry(this.#ports.tools);
+    const inquiry = new ExternalCaCalls(this.#ports.tools);
     try {
-      command.decide(this.#ports.view, { ...ctx, ca: inquiry.asking() }, body);
+      command.decide(this.#ports.view, { ...ctx, ca: inquiry.recordingTools() }, body);
     } catch {
       // the decision itself will throw the same fault
     }
-    for (const question of inquiry.questions)
-      inquiry.answer(question, await this.#ports.ask(question).catch(() => undefined));
-    return inquiry.knowing();
+    for (const request of inquiry.requests)
+      inquiry.setResponse(request, await this.#ports.ask(request).catch(() => undefined));
+    return inquiry.replayingTools();
   }
 
   /** Advances a root CA rotation: requests renewals from the next nodes, or finishes it. */
@@ -70,14 +70,14 @@ export class CaReconciler implements ClusterReconciler {
       at = now;
       return plan;
     });
-    for (const nodeId of renewals) this.#askToRenew(nodeId, at);
+    for (const nodeId of renewals) this.#requestRenewal(nodeId, at);
     return outcome;
   };
 
-  #askToRenew(nodeId: string, now: number): void {
-    const asked = this.#asked.get(nodeId);
-    if (asked !== undefined && now < asked + limits.rotationRoundMs) return;
-    this.#asked.set(nodeId, now);
+  #requestRenewal(nodeId: string, now: number): void {
+    const requestedAt = this.#renewalRequestedAt.get(nodeId);
+    if (requestedAt !== undefined && now < requestedAt + limits.rotationRoundMs) return;
+    this.#renewalRequestedAt.set(nodeId, now);
     const cluster = this.#ports.view.cluster();
     if (cluster !== undefined)
       this.notify(nodeId, true, this.#ports.tools.issuerOf(wantedRootPem(cluster)));
@@ -105,7 +105,7 @@ export class CaReconciler implements ClusterReconciler {
     const now = membershipOf(this.#ports.view);
     if (!sameJson(now, this.#notified)) {
       this.#notified = now;
-      this.#asked.clear();
+      this.#renewalRequestedAt.clear();
       for (const { id, status } of this.#ports.view.list('node'))
         if (status.state === 'ready') this.notify(id, false);
     }
@@ -116,7 +116,7 @@ export class CaReconciler implements ClusterReconciler {
   onHello(nodeId: string): void {
     const { view, tools } = this.#ports;
     const cluster = view.cluster();
-    if (cluster?.rootRotation === undefined || !this.#asked.has(nodeId))
+    if (cluster?.rootRotation === undefined || !this.#renewalRequestedAt.has(nodeId))
       return this.notify(nodeId, false);
     this.notify(nodeId, true, tools.issuerOf(wantedRootPem(cluster)));
   }

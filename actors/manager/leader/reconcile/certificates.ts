@@ -30,7 +30,7 @@ export interface CertificatesPorts extends ReconcilerPorts {
 }
 
 /** Poll interval and timeout for the proxies to load an ACME token, ms. The order then proceeds, as the CA may reach a faster proxy. */
-const tokenMs = { look: 250, limit: 20_000 } as const;
+const tokenMs = { poll: 250, limit: 20_000 } as const;
 
 /** Obtains and renews the certificates of the proxy's sites. Orders run beside the plans, so a slow one delays no other. */
 export class Certificates implements ClusterReconciler {
@@ -98,9 +98,9 @@ export class Certificates implements ClusterReconciler {
     const { propose, view, clock } = this.#ports;
     await propose((state) => ({ changes: challengeBegun(state, order, token), result: undefined }));
     const isKnown = (): boolean => areLoaded(view, [order.host]);
-    const unended = new AbortController().signal;
+    const neverAborted = new AbortController().signal;
     for (const end = clock.now() + tokenMs.limit; !isKnown() && clock.now() < end;)
-      await pause(clock, tokenMs.look, unended);
+      await pause(clock, tokenMs.poll, neverAborted);
   }
 
   async #obtain(

@@ -9,8 +9,8 @@ import {
   pathUsesOf,
   planHostPaths,
 } from '../../../../domain/volumes/discovery/host-paths.ts';
-import { askStorage } from '../../remote/storage.ts';
-import { inTurn } from '../../remote/trees.ts';
+import { requestStorage } from '../../remote/storage.ts';
+import { mapInBatches } from '../../remote/trees.ts';
 import { type ClusterReconciler, commitPlan } from './reconciler.ts';
 import { nodeMattersToPlans } from './services.ts';
 import type { StoragePorts } from './volume-homes.ts';
@@ -35,13 +35,13 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     [...ids].flatMap((id) => state.service(id) ?? []);
   const storageOf = ({ id }: Task, path: string): PathStorage =>
     reports.get(id)?.storages.get(path) ?? 'unknown';
-  const isOpen = ({ task, paths }: PathUse): boolean =>
+  const needsQuery = ({ task, paths }: PathUse): boolean =>
     isNodeUp(view, task.nodeId) && paths.some((path) => storageOf(task, path) === 'unknown');
   const isIdle = (): boolean => ids.size + view.count('hostPaths') === 0;
   const dueAt = ({ task }: PathUse): number => (reports.get(task.id)?.at ?? -Infinity) + retryMs;
 
   async function query({ task, paths }: PathUse): Promise<void> {
-    const { storages } = await askStorage(bus, task.nodeId, { ask: 'classify', paths }).catch(
+    const { storages } = await requestStorage(bus, task.nodeId, { ask: 'classify', paths }).catch(
       () => ({ storages: [] }),
     );
     const found = paths.map((path, i) => [path, storages[i] ?? 'unknown'] as const);
@@ -66,14 +66,14 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
       reports = new Map([...reports].filter(([id]) => view.task(id)));
       if (isIdle()) return { gone: false, idle: true };
       const uses = servicesIn(view).flatMap((service) => pathUsesOf(view, service));
-      await inTurn(
-        uses.filter((use) => isOpen(use) && dueAt(use) <= now()),
+      await mapInBatches(
+        uses.filter((use) => needsQuery(use) && dueAt(use) <= now()),
         query,
       );
       const outcome = await commitPlan(ports, { part: name }, (state) => ({
         changes: planHostPaths(state, servicesIn(state), storageOf),
       }));
-      const open = uses.filter(isOpen);
+      const open = uses.filter(needsQuery);
       return open.length > 0 ? { ...outcome, wakeAt: Math.min(...open.map(dueAt)) } : outcome;
     },
   };

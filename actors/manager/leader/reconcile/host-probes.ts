@@ -3,7 +3,7 @@ import type { Bus } from '../../../../bus/ports.ts';
 import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import {
-  isAnswer,
+  hasTargetResponded,
   type TaskProbe,
 } from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -20,21 +20,21 @@ export interface HostProbePorts {
 export const probeEveryMs = 2_000;
 const hostTries = 3;
 /** Timeout of a probe request, ms. The node's own timeout for the probe is shorter. */
-const answerMs = limits.probeMs + 2_000;
+const requestTimeoutMs = limits.probeMs + 2_000;
 
 /** Resolves with whether the probe's target responds, or with undefined if the probe itself fails. */
-export async function taskAnswers(
+export async function taskResponds(
   { bus }: HostProbePorts,
   { from, url }: TaskProbe,
 ): Promise<boolean | undefined> {
   const reply = await bus
-    .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, answerMs)
+    .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, requestTimeoutMs)
     .then(probeReplyFrom, () => undefined);
-  return reply && (reply.ok || isAnswer(reply.error));
+  return reply && (reply.ok || hasTargetResponded(reply.error));
 }
 
 /** Resolves with whether the node's host accepts or refuses a connection from the leader. */
-export async function hostAnswers(
+export async function isHostReachable(
   { probeHost }: HostProbePorts,
   { status }: Node,
 ): Promise<boolean> {

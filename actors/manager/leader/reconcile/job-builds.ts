@@ -5,12 +5,12 @@ import { buildsToWatch, planBuilds } from '../../../../domain/orchestration/plan
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { ContainerSpec } from '../../../../domain/model/spec.ts';
 import { isJobTemplate } from '../../../../domain/spec/job-template.ts';
-import { inTurn } from '../../remote/trees.ts';
+import { mapInBatches } from '../../remote/trees.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** The pause between checks, ms. It grows with the number of builds, so that their cost does not. */
 const pauseMs = { least: 30_000, perBuild: 2_000 } as const;
-const answerMs = 5_000;
+const requestTimeoutMs = 5_000;
 
 /** Checks whether any node still has the locally built images of job templates. While one has an image, only that node is queried. */
 export function jobBuildsOf(
@@ -23,20 +23,20 @@ export function jobBuildsOf(
 
   /** Resolves with whether a node has the build, or with undefined if it does not respond. */
   const hasBuild = async (id: string, build: ContainerSpec): Promise<boolean | undefined> => {
-    const ask = { locate: build.Image, pins: build.LocalImages };
+    const request = { locate: build.Image, pins: build.LocalImages };
     const node = view.node(id);
     if (node === undefined || isDown(node)) return undefined;
     return bus
-      .request(subjects.node(id, 'image'), ask, answerMs)
+      .request(subjects.node(id, 'image'), request, requestTimeoutMs)
       .then(hasBuildFrom, () => undefined);
   };
 
   const stateOf = async (image: string, build: ContainerSpec) => {
     if (await hasBuild(holders.get(image) ?? '', build)) return 'present';
     const ids = Array.from(view.list('node'), ({ id }) => id);
-    const answers = await inTurn(ids, (id) => hasBuild(id, build));
-    const holder = ids[answers.indexOf(true)];
-    if (holder === undefined) return answers.includes(undefined) ? undefined : 'gone';
+    const responses = await mapInBatches(ids, (id) => hasBuild(id, build));
+    const holder = ids[responses.indexOf(true)];
+    if (holder === undefined) return responses.includes(undefined) ? undefined : 'gone';
     holders.set(image, holder);
     return 'present';
   };
@@ -54,11 +54,14 @@ export function jobBuildsOf(
       for (const image of holders.keys()) if (!builds.has(image)) holders.delete(image);
       if (builds.size === 0) return { gone: false, idle: true };
       const states = new Map<string, 'present' | 'gone'>();
-      const look = async ([image, build]: readonly [string, ContainerSpec]): Promise<void> => {
+      const checkBuild = async ([image, build]: readonly [
+        string,
+        ContainerSpec,
+      ]): Promise<void> => {
         const state = await stateOf(image, build);
         if (state !== undefined) states.set(image, state);
       };
-      await Promise.all([...builds].map(look));
+      await Promise.all([...builds].map(checkBuild));
       const outcome = await commitPlan(ports, { part: name }, (state, ctx) => ({
         changes: planBuilds(state, states, ctx.now),
       }));

@@ -36,7 +36,7 @@ export type LogServersEvent =
   | { readonly type: 'stranded' };
 
 /** Intervals between checks of the log's servers, ms: while a manager joins, during other changes, after them, and at most. */
-const lookMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as const;
+const checkMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as const;
 /** A joining manager whose server is down for this long has failed, ms. The log then continues without it. */
 const strandedMs = 8_000;
 
@@ -49,9 +49,9 @@ export class LogServersReconciler implements ClusterReconciler {
   /** Since when the log's servers have neither replied nor taken a record, on the clock. */
   #strandedSince: number | undefined;
   /** The log's index at the previous check for lost servers. */
-  #strandedAt = 0;
+  #lastCheckedIndex = 0;
   /** The earliest time of the next such check, on the clock. */
-  #lookStrandedFrom = 0;
+  #nextStrandedCheckAt = 0;
   /** When the managers last changed, on the clock. */
   #changedAt: number;
 
@@ -70,7 +70,7 @@ export class LogServersReconciler implements ClusterReconciler {
       const isEarly =
         error instanceof BusError &&
         error.code === 'no-responder' &&
-        clock.now() - this.#changedAt < lookMs.settled;
+        clock.now() - this.#changedAt < checkMs.settled;
       report('managers_step_failed', { error: String(error) }, isEarly ? 'info' : 'warn');
       // The backoff of a failed plan would delay the join by up to the time that it has waited already.
       if (isEarly) return { wakeAt: now() + this.#pauseMs(false), gone: false, idle: false };
@@ -85,7 +85,7 @@ export class LogServersReconciler implements ClusterReconciler {
     // without a survey the plan waits, and gives that as its reason
     const survey = alone ? undefined : await group?.survey().catch(() => undefined);
     const step = group === undefined ? none : planMembers(view, nodeId, survey);
-    await this.#take(step, survey);
+    await this.#runStep(step, survey);
     const idle = step.step === 'none';
     return {
       wakeAt: alone && idle ? undefined : now() + this.#pauseMs(idle),
@@ -98,10 +98,10 @@ export class LogServersReconciler implements ClusterReconciler {
   #pauseMs(isIdle: boolean): number {
     const { view, clock } = this.#ports;
     const sinceMs = clock.now() - this.#changedAt;
-    const usualMs = isIdle ? lookMs.idle : lookMs.busy;
+    const usualMs = isIdle ? checkMs.idle : checkMs.busy;
     if (!placedManagers(view).every(isVoter))
-      return pollMs({ firstMs: lookMs.joining, maxMs: usualMs }, sinceMs);
-    return isIdle && sinceMs > lookMs.settled ? lookMs.settled : usualMs;
+      return pollMs({ firstMs: checkMs.joining, maxMs: usualMs }, sinceMs);
+    return isIdle && sinceMs > checkMs.settled ? checkMs.settled : usualMs;
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
@@ -115,7 +115,7 @@ export class LogServersReconciler implements ClusterReconciler {
     return isChanged;
   };
 
-  async #take(step: MemberStep, survey: LogSurvey | undefined): Promise<void> {
+  async #runStep(step: MemberStep, survey: LogSurvey | undefined): Promise<void> {
     const { group, emit, report } = this.#ports;
     switch (step.step) {
       case 'none':
@@ -144,7 +144,7 @@ export class LogServersReconciler implements ClusterReconciler {
         report('log_copies', { copies: step.count });
         return group?.setReplicas(step.count);
       case 'lead-elsewhere':
-        return group?.handLead();
+        return group?.transferLeadership();
       case 'yield':
         return emit({ type: 'yield' });
     }
@@ -153,7 +153,7 @@ export class LogServersReconciler implements ClusterReconciler {
   /** Closes this generation of the log, irreversibly. After this record only the next generation counts, which begins at this manager. */
   async #close(form: LogForm['form'], survey: LogSurvey | undefined): Promise<void> {
     const { nodeId, view, report } = this.#ports;
-    if (form === 'several' && !(await this.#joinerAnswers())) return;
+    if (form === 'several' && !(await this.#joinerResponds())) return;
     report('generation_closing', { form });
     await this.#commit(survey, { step: 'close', form }, (current) => {
       const cluster = current.cluster();
@@ -166,12 +166,12 @@ export class LogServersReconciler implements ClusterReconciler {
   }
 
   /** Reports whether a joining manager's server responds. A log on two servers needs both, so one that is down would stop the cluster. */
-  async #joinerAnswers(): Promise<boolean> {
+  async #joinerResponds(): Promise<boolean> {
     const { group, view, nodeId } = this.#ports;
-    const asked = placedManagers(view)
+    const requests = placedManagers(view)
       .filter(({ id, spec }) => id !== nodeId && spec.Role === 'manager')
-      .map(({ manager }) => group?.answers(manager.route) ?? Promise.resolve(false));
-    return (await Promise.all(asked)).some(Boolean);
+      .map(({ manager }) => group?.isListening(manager.route) ?? Promise.resolve(false));
+    return (await Promise.all(requests)).some(Boolean);
   }
 
   /** Commits the step, if the state still requires it. */
@@ -190,15 +190,15 @@ export class LogServersReconciler implements ClusterReconciler {
 
   /** Reports whether a plan is due because a manager's reachability differs from the state. Called with each heartbeat. */
   isPlanDue(): boolean {
-    background(this.#lookWhetherStranded(), this.#ports.report, 'stranding_not_looked_at');
+    background(this.#checkStranded(), this.#ports.report, 'stranding_not_looked_at');
     return placedManagers(this.#ports.view).some((node) => this.#differs(node));
   }
 
   #differs(node: Node): boolean {
-    return isVoter(node) && node.manager?.reachability !== this.#seen(node.id);
+    return isVoter(node) && node.manager?.reachability !== this.#observedReachability(node.id);
   }
 
-  #seen(id: string): 'reachable' | 'unreachable' {
+  #observedReachability(id: string): 'reachable' | 'unreachable' {
     const { nodeId, clock, acknowledgedAt, isAbsent } = this.#ports;
     if (id === nodeId) return 'reachable';
     const now = clock.now();
@@ -210,23 +210,23 @@ export class LogServersReconciler implements ClusterReconciler {
    * Emits `stranded` if this is the only voter and the log's servers have been unavailable for `strandedMs`. Giving up the generation is
    * safe then, because no other manager can have written to it.
    */
-  async #lookWhetherStranded(): Promise<void> {
+  async #checkStranded(): Promise<void> {
     const { view, nodeId, group, clock, emit, report } = this.#ports;
     const now = clock.now();
-    if (group === undefined || now < this.#lookStrandedFrom || formOf(view).form === 'alone')
+    if (group === undefined || now < this.#nextStrandedCheckAt || formOf(view).form === 'alone')
       return;
     if (placedManagers(view).some((node) => isVoter(node) && node.id !== nodeId)) return;
-    this.#lookStrandedFrom = Number.POSITIVE_INFINITY;
+    this.#nextStrandedCheckAt = Number.POSITIVE_INFINITY;
     // of several joiners, the one with the log's copy may be lost while the others reply
-    const isThere = await group.survey().then(
+    const hasStreamLeader = await group.survey().then(
       ({ leader }) => leader !== '',
       () => false,
     );
-    this.#lookStrandedFrom = clock.now() + lookMs.busy;
+    this.#nextStrandedCheckAt = clock.now() + checkMs.busy;
     // servers that do not reply may still take records, which would be lost
-    const hasGoneOn = view.index > this.#strandedAt;
-    this.#strandedAt = view.index;
-    this.#strandedSince = isThere || hasGoneOn ? undefined : (this.#strandedSince ?? now);
+    const hasAdvanced = view.index > this.#lastCheckedIndex;
+    this.#lastCheckedIndex = view.index;
+    this.#strandedSince = hasStreamLeader || hasAdvanced ? undefined : (this.#strandedSince ?? now);
     if (this.#strandedSince === undefined || clock.now() - this.#strandedSince < strandedMs) return;
     report('generation_given_up', { why: "the joiner's server is away" });
     emit({ type: 'stranded' });
@@ -243,7 +243,7 @@ export class LogServersReconciler implements ClusterReconciler {
       changes: placedManagers(current)
         .filter((node) => this.#differs(node))
         .map(({ id, manager }) =>
-          patchNode(id, { manager: { ...manager, reachability: this.#seen(id) } }),
+          patchNode(id, { manager: { ...manager, reachability: this.#observedReachability(id) } }),
         ),
       result: undefined,
     }));

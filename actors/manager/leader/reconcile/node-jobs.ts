@@ -2,7 +2,7 @@ import type { VolumeJob } from '../../../../bus/storage-bodies.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
 import type { StepReport } from '../../../../domain/volumes/transfers/transfer.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
-import { askStorage } from '../../remote/storage.ts';
+import { requestStorage } from '../../remote/storage.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
 /** Work is given up after `max` errors, each within `forgetMs` of the one before. A node keeps its job for 30 s without a request. */
@@ -32,7 +32,7 @@ export class NodeJobs {
   /** Starts the job, or returns its progress if it is already running. */
   step(nodeId: string, job: NodeJob): Promise<StepReport> {
     const { bus, term } = this.#ports;
-    return askStorage(bus, nodeId, { ask: 'run', term, ...job });
+    return requestStorage(bus, nodeId, { ask: 'run', term, ...job });
   }
 
   /** Repeats `step` until the job is done, for work whose progress is not stored. */

@@ -52,27 +52,27 @@ export class PluginNetworks implements ClusterReconciler {
   async #allocate(network: Network): Promise<boolean> {
     const { propose, report } = this.#ports;
     const { id, spec } = network;
-    const given = await this.#call((drivers, scope) => drivers.allocate(network, scope)).then(
+    const allocation = await this.#call((drivers, scope) => drivers.allocate(network, scope)).then(
       (options) => ({ options }),
       (error: unknown) => {
         const text = driverErrorText(error, { driver_opts: spec.Options }, [spec.Name]);
         return { error: text.slice(0, limits.pluginErrorLengthMax) };
       },
     );
-    if ('error' in given)
-      report('network_not_allocated', { network: id, driver: spec.Driver, ...given }, 'warn');
+    if ('error' in allocation)
+      report('network_not_allocated', { network: id, driver: spec.Driver, ...allocation }, 'warn');
     await propose((view) => {
       const { plugin } = view.get('network', id) ?? {};
-      const isSame = 'error' in given && plugin?.error === given.error;
+      const isSame = 'error' in allocation && plugin?.error === allocation.error;
       return {
         changes:
           plugin === undefined || isSame
             ? []
-            : [patchOf('network', id, { plugin: { ranges: plugin.ranges, ...given } })],
+            : [patchOf('network', id, { plugin: { ranges: plugin.ranges, ...allocation } })],
         result: {},
       };
     });
-    return 'options' in given;
+    return 'options' in allocation;
   }
 
   #free(network: Network): void {

@@ -3,7 +3,7 @@ import { limits } from '../../../../domain/common/limits.ts';
 import { isNodeUp } from '../../../../domain/store/lookups.ts';
 import { stopsAmong } from '../../../../domain/orchestration/volume-placement/predecessors.ts';
 import { backoffMs, Queue } from '../../../../lib/async.ts';
-import { askStorage } from '../../remote/storage.ts';
+import { requestStorage } from '../../remote/storage.ts';
 import type { ClusterReconciler } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
@@ -20,12 +20,13 @@ export function predecessorsOf({
 }: Omit<StoragePorts, 'propose' | 'report'>): ClusterReconciler {
   /** For each node that needs a request, the earliest time for it, ms. */
   const due = new Map(Array.from(view.list('node'), ({ id }) => [id, atOnce]));
-  const turns = new Queue(limits.imageNodesAskedMax);
+  const turns = new Queue(limits.imageNodesQueriedMax);
 
   async function clear(nodeId: string): Promise<void> {
-    const { services } = await askStorage(bus, nodeId, { ask: 'predecessors' });
+    const { services } = await requestStorage(bus, nodeId, { ask: 'predecessors' });
     const stops = stopsAmong(view, services);
-    if (stops.length > 0) await askStorage(bus, nodeId, { ask: 'stop-predecessors', term, stops });
+    if (stops.length > 0)
+      await requestStorage(bus, nodeId, { ask: 'stop-predecessors', term, stops });
   }
 
   async function attempt(nodeId: string): Promise<void> {

@@ -120,7 +120,7 @@ export interface ReconcilersOptions extends ReconcilerPorts, Pick<Runtime, 'cloc
   readonly actor: (name: string) => ChildActor | undefined;
 }
 
-interface Row {
+interface ReconcilerEntry {
   readonly reconciler: ObjectReconciler;
   readonly logic: ActorSpec['logic'];
   readonly actors: Supervisor;
@@ -129,14 +129,14 @@ interface Row {
 /** Runs the leader's reconcilers: an actor for each object of an `ObjectReconciler`, and one for each `ClusterReconciler`. */
 export class Reconcilers {
   readonly #options: ReconcilersOptions;
-  readonly #rows: readonly Row[];
+  readonly #entries: readonly ReconcilerEntry[];
   readonly #clockWatch: ClockWatch;
   #endStarts: (() => void) | undefined;
 
   constructor(options: ReconcilersOptions) {
     this.#options = options;
     this.#clockWatch = new ClockWatch(options);
-    this.#rows = options.objects.map((reconciler) => ({
+    this.#entries = options.objects.map((reconciler) => ({
       reconciler,
       logic: this.#logic(commonPace, reconciler.field, (key) => this.#plan(reconciler, key)),
       actors: new Supervisor(options.supervision(reconciler.name)),
@@ -162,22 +162,22 @@ export class Reconcilers {
 
   #wakeObjects(): void {
     const { view, clock } = this.#options;
-    const due = this.#rows.flatMap((row) =>
-      [...new Set(row.reconciler.all(view))]
-        .filter((key) => row.reconciler.needsActor?.(view, key) !== false)
-        .map((key) => ({ row, key })),
+    const due = this.#entries.flatMap((entry) =>
+      [...new Set(entry.reconciler.all(view))]
+        .filter((key) => entry.reconciler.needsActor?.(view, key) !== false)
+        .map((key) => ({ row: entry, key })),
     );
     this.#endStarts?.();
-    this.#endStarts = inSlices(clock, due, limits.actorStartsPerTurn, ({ row, key }) =>
-      this.#wake(row, key),
+    this.#endStarts = inSlices(clock, due, limits.actorStartsPerTurn, ({ row: entry, key }) =>
+      this.#wake(entry, key),
     );
   }
 
   /** Wakes the plans that a transaction concerns. */
   readonly observe = (applied: readonly Applied[]): void => {
     const { view, cluster } = this.#options;
-    for (const row of this.#rows)
-      for (const key of new Set(row.reconciler.keys(applied, view))) this.#wake(row, key);
+    for (const entry of this.#entries)
+      for (const key of new Set(entry.reconciler.keys(applied, view))) this.#wake(entry, key);
     for (const { name, observe } of cluster) if (observe(applied)) this.wake(name);
   };
 
@@ -190,10 +190,10 @@ export class Reconcilers {
   async stop(): Promise<void> {
     this.#clockWatch.stop();
     this.#endStarts?.();
-    await Promise.all(this.#rows.map(({ actors }) => actors.stopAll()));
+    await Promise.all(this.#entries.map(({ actors }) => actors.stopAll()));
   }
 
-  #wake({ reconciler, logic, actors }: Row, key: string): void {
+  #wake({ reconciler, logic, actors }: ReconcilerEntry, key: string): void {
     if (actors.has(key)) {
       const actor = actors.get(key);
       if (actor !== undefined) wake(actor);

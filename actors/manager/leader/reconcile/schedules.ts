@@ -18,12 +18,12 @@ export const schedules: ObjectReconciler = {
   *keys(applied) {
     for (const change of applied) if (change.kind === 'service') yield change.id;
   },
-  needsActor: (view, id) => isOpen(view.service(id)),
+  needsActor: (view, id) => hasSchedule(view.service(id)),
   plan: planSchedule,
-  isGone: (view, id) => !isOpen(view.service(id)),
+  isGone: (view, id) => !hasSchedule(view.service(id)),
 };
 
-const isOpen = (service: Service | undefined): boolean =>
+const hasSchedule = (service: Service | undefined): boolean =>
   service !== undefined && (needsRun(service) || needsWindow(service));
 
 function needsRun(service: Service): boolean {
@@ -43,7 +43,7 @@ function planSchedule(
   { now, wallNow = now }: Pick<Context, 'now' | 'wallNow'>,
 ): Plan {
   const service = view.service(id);
-  if (service === undefined || !isOpen(service)) return { changes: [] };
+  if (service === undefined || !hasSchedule(service)) return { changes: [] };
   if (needsRun(service) && isDrill(view)) return { changes: [] };
   // After the wall clock was set back, stored times may come from a clock that was ahead.
   const isSetBack = now - wallNow > setBackMsMin;

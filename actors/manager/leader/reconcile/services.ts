@@ -2,7 +2,7 @@ import { isGlobal } from '../../../../domain/model/mode.ts';
 import { isDown } from '../../../../domain/model/node-state.ts';
 import type { Node, Task } from '../../../../domain/model/objects.ts';
 import { nextInQueue } from '../../../../domain/orchestration/planners/job-queue.ts';
-import { plansAroundMembers } from '../../../../domain/orchestration/planners/member-plans.ts';
+import { servicesAffectedByMembers } from '../../../../domain/orchestration/planners/member-plans.ts';
 import { planService } from '../../../../domain/orchestration/planners/plan-service.ts';
 import { servicePhase } from '../../../../domain/orchestration/planners/service-phase.ts';
 import { volumePolicyIn } from '../../../../domain/spec/labels/volume.ts';
@@ -25,14 +25,14 @@ export const services: ObjectReconciler = {
   *keys(applied, view) {
     for (const change of applied)
       if (change.kind === 'service') yield change.id;
-      else if (change.kind === 'task') yield* ofTask(view, change);
+      else if (change.kind === 'task') yield* servicesAffectedBy(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
       // The advice of a stranded task depends on the other copies of its volumes.
       else if (change.kind === 'home')
         for (const { nodeId } of change.after?.copies ?? [])
           yield* strandedOn(view, view.node(nodeId));
-    yield* plansAroundMembers(view, applied);
+    yield* servicesAffectedByMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some(concernsAllPlans)) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
@@ -62,7 +62,7 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
  * and the proxy, which wait until it runs, and when it is preempted. A task that gets no node or address matters too, because it may
  * block others, or another slot may stand in for it (domain/orchestration/planners/stand-ins.ts).
  */
-function ofTask(view: View, { before, after }: TaskChange): readonly string[] {
+function servicesAffectedBy(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;
   if (task === undefined) return [];
   const { serviceId } = task;

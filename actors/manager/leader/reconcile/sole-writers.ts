@@ -9,7 +9,12 @@ import {
   writerProbes,
   writersProbed,
 } from '../../../../domain/orchestration/planners/sole-writer.ts';
-import { changesSilence, type HostProbePorts, hostAnswers, taskAnswers } from './host-probes.ts';
+import {
+  changesSilence,
+  type HostProbePorts,
+  isHostReachable,
+  taskResponds,
+} from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** Pause between probe rounds, ms. Each probe of a task starts a process, and an outage can last for days. */
@@ -25,10 +30,13 @@ export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterR
   /** Probes a node's host and its writer tasks. Writers beyond the limit are judged by their host. */
   async function probe(node: Node, writers: readonly Task[]): Promise<ProbeRound> {
     const results = writers.slice(0, limits.stoppedTaskProbesMax).map(async (writer) => {
-      const probes = writerProbes(view, writer).map((one) => taskAnswers(ports, one));
+      const probes = writerProbes(view, writer).map((one) => taskResponds(ports, one));
       return [writer.id, await Promise.all(probes)] as const;
     });
-    const [hostResponds, ...entries] = await Promise.all([hostAnswers(ports, node), ...results]);
+    const [hostResponds, ...entries] = await Promise.all([
+      isHostReachable(ports, node),
+      ...results,
+    ]);
     return { hostResponds, results: new Map(entries) };
   }
 

@@ -1,10 +1,10 @@
 import {
-  nodeAnswered,
+  stoppedNodeProbed,
   taskProbes,
 } from '../../../../domain/orchestration/sessions/stopped-node.ts';
-import { isInStopGrace, isUnanswering } from '../../../../domain/model/node-state.ts';
+import { isInStopGrace, isUnresponsive } from '../../../../domain/model/node-state.ts';
 import type { Node } from '../../../../domain/model/objects.ts';
-import { hostAnswers, type HostProbePorts, probeEveryMs, taskAnswers } from './host-probes.ts';
+import { isHostReachable, type HostProbePorts, probeEveryMs, taskResponds } from './host-probes.ts';
 import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reconciler.ts';
 
 /** Probes nodes whose daemon was stopped. During the stop grace period, their tasks keep getting clients only while they respond. */
@@ -12,13 +12,13 @@ export function stoppedHostsOf(ports: ReconcilerPorts & HostProbePorts): Cluster
   const { view, now } = ports;
   const name = 'stopped-hosts';
   const check = async (node: Node): Promise<void> => {
-    const results = (await hostAnswers(ports, node))
-      ? await Promise.all(taskProbes(view, node).map((probe) => taskAnswers(ports, probe)))
+    const results = (await isHostReachable(ports, node))
+      ? await Promise.all(taskProbes(view, node).map((probe) => taskResponds(ports, probe)))
       : [false];
-    const answers = !results.includes(false);
-    if ((answers && results.includes(undefined)) || answers !== isUnanswering(node)) return;
+    const responds = !results.includes(false);
+    if ((responds && results.includes(undefined)) || responds !== isUnresponsive(node)) return;
     await commitPlan(ports, { part: name }, (state, ctx) => ({
-      changes: nodeAnswered(state, node, answers, ctx.now),
+      changes: stoppedNodeProbed(state, node, responds, ctx.now),
     }));
   };
   return {

@@ -20,7 +20,7 @@ import {
 import { markingOf, unmarkedWarning } from '../../../../domain/volumes/transfers/marking.ts';
 import {
   advanceTransfer,
-  isPastReturn,
+  isIrreversible,
   type StepReport,
   type Transferred,
   transferFailed,
@@ -29,7 +29,7 @@ import {
 } from '../../../../domain/volumes/transfers/transfer.ts';
 import { volumeOfCopy } from '../../../../domain/orchestration/volume-placement/copies.ts';
 import { lastMoveOf } from '../../../../domain/orchestration/volume-placement/marks.ts';
-import { askStorage, changeMark, observeCopies } from '../../remote/storage.ts';
+import { requestStorage, changeMark, observeCopies } from '../../remote/storage.ts';
 import { isRefusal, jobPollMs, jobRetries, NodeJobs } from './node-jobs.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
@@ -88,13 +88,13 @@ export class VolumeTransfers implements ClusterReconciler {
     const { view, now } = this.#ports;
     if (this.#jobs.isBackingOff(transfer.id)) return;
     const homes = volumesOfTransfer(view, transfer.id);
-    const asked = homes.some((home) => transferObstacle(view, home)) ? [] : homes;
+    const unblocked = homes.some((home) => transferObstacle(view, home)) ? [] : homes;
     const bytes = homes.reduce((sum, home) => sum + (home.transfer.facts?.bytes ?? 0), 0);
     await Promise.all(
-      asked.map(async (home) => [home.id, await this.#step(home, bytes)] as const),
+      unblocked.map(async (home) => [home.id, await this.#step(home, bytes)] as const),
     ).then(
       async (results) => {
-        const reports = await this.#markSources(asked, new Map(results));
+        const reports = await this.#markSources(unblocked, new Map(results));
         await this.#commit((state) => advanceTransfer(state, transfer, reports, now()));
       },
       (error: unknown) => this.#fail(transfer, error),
@@ -156,7 +156,7 @@ export class VolumeTransfers implements ClusterReconciler {
     if (step === 'inspect') return this.#jobs.step(from, { volume, key, job: { do: step } });
     const offer = { term, volume, peer: to, since: facts?.at ?? 0, isFinal, dataId: facts?.dataId };
     const movedAt = lastMoveOf(home);
-    const { port } = await askStorage(bus, from, { ask: 'offer', ...compact(offer), movedAt });
+    const { port } = await requestStorage(bus, from, { ask: 'offer', ...compact(offer), movedAt });
     const peer = { nodeId: from, addr: view.node(from)?.status.addr ?? '', port };
     return run({ do: 'pull', peer, isFinal });
   }
@@ -167,17 +167,17 @@ export class VolumeTransfers implements ClusterReconciler {
     const count = this.#jobs.countFailure(id);
     if (count <= jobRetries.max)
       report('volume_step_failed', { transfer: id, step, error: errorText(error) }, 'warn');
-    if (isRefusal(error) || (count >= jobRetries.max && !isPastReturn(view, transfer)))
+    if (isRefusal(error) || (count >= jobRetries.max && !isIrreversible(view, transfer)))
       await this.#commit((state) => transferFailed(state, id, errorText(error)));
   }
 
   /** Erases a copy. The erasure is confirmed again before each request to the node, because the home may be lost between two requests. */
-  async #erase(home: VolumeHome, asked: VolumeCopy): Promise<void> {
+  async #erase(home: VolumeHome, requested: VolumeCopy): Promise<void> {
     const { bus, view, propose } = this.#ports;
-    const witnesses = witnessesOf(view, home, asked).map((one) => [home, one] as const);
+    const witnesses = witnessesOf(view, home, requested).map((one) => [home, one] as const);
     const reportOf = (await observeCopies(bus, view, witnesses))(home);
     const { result: copy } = await propose((state, { now }) =>
-      judgeErasure(state, home, asked, reportOf, now),
+      judgeErasure(state, home, requested, reportOf, now),
     );
     if (copy === undefined) return;
     const record = (refusal?: string): Promise<unknown> =>

@@ -1,12 +1,12 @@
 import type { ListedSnapshot } from '../../../../bus/storage-bodies.ts';
-import type { DiskSpace } from '../../../../domain/common/disk-room.ts';
+import type { DiskSpace } from '../../../../domain/common/disk-space.ts';
 import { errorText } from '../../../../domain/common/errors.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { VerifyRequest, VolumeHome } from '../../../../domain/model/volume-home.ts';
 import {
   followVerification,
-  hasRoom,
-  isAble,
+  hasFreeSpace,
+  canRunVerification,
   mayBeginVerification,
   nextVerification,
   verificationEnded,
@@ -30,7 +30,7 @@ import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
 import type { Context, View } from '../../../../domain/store/view.ts';
 import { repositorySecret, secretOfBackups } from '../../../../domain/volumes/backups/backup.ts';
-import { askStorage, snapshotsOn } from '../../remote/storage.ts';
+import { requestStorage, snapshotsOn } from '../../remote/storage.ts';
 import { nextRun } from '../next-run.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
 import type { ClusterReconciler } from './reconciler.ts';
@@ -89,20 +89,22 @@ export class VolumeVerifier implements ClusterReconciler {
     return { gone: false, idle: false };
   }
 
-  async #advance(asked: VolumeHome): Promise<void> {
+  async #advance(requestedHome: VolumeHome): Promise<void> {
     const { view, now } = this.#ports;
-    if (followVerification(view, asked, now()).length > 0)
-      await this.#change(asked, (state, home, ctx) => followVerification(state, home, ctx.now));
-    if (!mayBeginVerification(view, asked)) return;
+    if (followVerification(view, requestedHome, now()).length > 0)
+      await this.#change(requestedHome, (state, home, ctx) =>
+        followVerification(state, home, ctx.now),
+      );
+    if (!mayBeginVerification(view, requestedHome)) return;
     const labels = new VolumeLabels(view, now(), nextRun);
     const spaces = await this.#spaces();
-    const nodes = verifiersOf(view, asked, labels, spaces);
-    const request = asked.verification?.request as VerifyRequest;
+    const nodes = verifiersOf(view, requestedHome, labels, spaces);
+    const request = requestedHome.verification?.request as VerifyRequest;
     const since = this.#waiting.get(request) ?? now();
     this.#waiting.set(request, since);
     if (nodes.length === 0 && now() - since < nodeWaitMs) return;
-    const [choice] = await Promise.allSettled([this.#choose(asked, labels, nodes, spaces)]);
-    await this.#change(asked, (state, home, ctx) => {
+    const [choice] = await Promise.allSettled([this.#choose(requestedHome, labels, nodes, spaces)]);
+    await this.#change(requestedHome, (state, home, ctx) => {
       try {
         if (choice.status === 'rejected') throw choice.reason;
         return verificationBegun(
@@ -137,7 +139,7 @@ export class VolumeVerifier implements ClusterReconciler {
         );
         const snapshots = snapshotsToVerify(view, volumes, lists);
         const bytes = snapshots.reduce((sum, [, one]) => sum + (one.bytes ?? 0), 0);
-        if (hasRoom(spaces.get(nodeId) as DiskSpace, bytes)) return { nodeId, snapshots };
+        if (hasFreeSpace(spaces.get(nodeId) as DiskSpace, bytes)) return { nodeId, snapshots };
         reason = `no node has room for a copy of ${Math.ceil(bytes / 1e6)} MB${advice}`;
       } catch (error) {
         reason = `on node ${hostOfNode(view, nodeId)}: ${errorText(error)}`;
@@ -155,9 +157,9 @@ export class VolumeVerifier implements ClusterReconciler {
   async #spaces(): Promise<ReadonlyMap<string, DiskSpace>> {
     const { bus, view } = this.#ports;
     const spaces = new Map<string, DiskSpace>();
-    const nodes = [...view.list('node')].filter(isAble);
+    const nodes = [...view.list('node')].filter(canRunVerification);
     await Promise.allSettled(
-      nodes.map(async ({ id }) => spaces.set(id, await askStorage(bus, id, { ask: 'space' }))),
+      nodes.map(async ({ id }) => spaces.set(id, await requestStorage(bus, id, { ask: 'space' }))),
     );
     return spaces;
   }

@@ -63,12 +63,12 @@ export class VolumeReconciler implements ClusterReconciler {
     const isDue = applied.some(
       (change) =>
         change.kind === 'volume' ||
-        (change.kind === 'node' && isOtherPlace(change)) ||
+        (change.kind === 'node' && changesNodeAvailability(change)) ||
         (change.kind === 'task' && (change.before?.volumes ?? change.after?.volumes) !== undefined),
     );
     // Steps that failed on a node may succeed after its state or its plugins have changed.
     for (const change of applied)
-      if (change.kind === 'node' && isOtherPlace(change))
+      if (change.kind === 'node' && changesNodeAvailability(change))
         for (const [key, { nodeId }] of this.#failed)
           if (nodeId === change.id) this.#failed.delete(key);
     return isDue;
@@ -110,7 +110,7 @@ export class VolumeReconciler implements ClusterReconciler {
           const reason = driverErrorText(error, { driver_opts: Driver.Options }, [Name]);
           const about = { volume: volume.id, driver, step: step.do, error: reason };
           report('volume_step_failed', about, 'warn');
-          return this.#note(volume.id, step, reason);
+          return this.#recordFailure(volume.id, step, reason);
         },
       )
       .finally(() => {
@@ -129,22 +129,22 @@ export class VolumeReconciler implements ClusterReconciler {
     if (!mayServe() || volume === undefined || !isDue(volume, step)) return;
     const scope = timeoutOn(clock, limits.volumeStepMs);
     const late = (): Error => new Error(`no response within ${limits.volumeStepMs / 1_000} s`);
-    const result = await within(scope, this.#ask(volume, step, scope), late);
+    const result = await within(scope, this.#execute(volume, step, scope), late);
     await propose((state) => ({ changes: stepDone(state, id, step, result), result: {} }));
   }
 
-  async #note(id: string, step: VolumeStep, reason: string): Promise<void> {
+  async #recordFailure(id: string, step: VolumeStep, reason: string): Promise<void> {
     const { propose, mayServe } = this.#ports;
     if (mayServe())
       await propose((state) => ({ changes: stepFailed(state, id, step, reason), result: {} }));
   }
 
-  async #ask(volume: ClusterVolume, step: VolumeStep, scope: AbortSignal): Promise<StepResult> {
-    if (step.do === 'leave') return this.#leave(volume, step.nodeId);
+  async #execute(volume: ClusterVolume, step: VolumeStep, scope: AbortSignal): Promise<StepResult> {
+    if (step.do === 'leave') return this.#unmountOnNode(volume, step.nodeId);
     const { volumeControllers, view } = this.#ports;
     // An earlier create without a response may have succeeded. Repeating it reveals what to delete, and a failure means there is nothing.
     if (step.do === 'remove' && volume.info === undefined)
-      return this.#ask(volume, { do: 'create' }, scope).catch(() => ({}));
+      return this.#execute(volume, { do: 'create' }, scope).catch(() => ({}));
     if (volumeControllers === undefined)
       throw new Error(`plugin "${volume.spec.Driver.Name}" not found`);
     const nodeId = nodeOfStep(step);
@@ -153,11 +153,11 @@ export class VolumeReconciler implements ClusterReconciler {
     return volumeControllers.run(step.do, { volume, secrets, node }, scope);
   }
 
-  async #leave({ id, info, spec }: ClusterVolume, nodeId: string): Promise<StepResult> {
+  async #unmountOnNode({ id, info, spec }: ClusterVolume, nodeId: string): Promise<StepResult> {
     const body = { id, volumeId: info?.VolumeID ?? '', driver: spec.Driver.Name };
     const { bus } = this.#ports;
-    const answer = await bus.request(subjects.node(nodeId, 'volume'), body, limits.volumeStepMs);
-    const reply = statusReplyFrom(answer);
+    const response = await bus.request(subjects.node(nodeId, 'volume'), body, limits.volumeStepMs);
+    const reply = statusReplyFrom(response);
     if (reply?.ok === true) return {};
     throw reply === undefined ? new Error('unknown answer') : faultOf(reply.error);
   }
@@ -167,6 +167,6 @@ const keyOf = ({ id }: ClusterVolume, step: VolumeStep): string =>
   [id, step.do, nodeOfStep(step)].join(' ');
 
 /** Reports whether a node was added or removed, or has changed its state or its CSI plugins. */
-const isOtherPlace = ({ before, after }: Extract<Applied, { kind: 'node' }>): boolean =>
+const changesNodeAvailability = ({ before, after }: Extract<Applied, { kind: 'node' }>): boolean =>
   before?.status.state !== after?.status.state ||
   before?.description?.csi !== after?.description?.csi;

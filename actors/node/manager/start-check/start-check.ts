@@ -1,11 +1,11 @@
-import type { StartAnswer, StartTold } from '../../../../bus/bodies.ts';
+import type { StartCheckResponse, StartCheckRequest } from '../../../../bus/bodies.ts';
 import { hashOf } from '../../../../bus/log-entry.ts';
 import { JournalError } from '../../../../bus/ports.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
 import {
   type DiskMark,
   type OwnDisk,
-  whyOlder,
+  rollbackEvidence,
 } from '../../../../domain/managers/membership/starts.ts';
 import { type Clock, pause } from '../../../../lib/clock.ts';
 import { background, type Report } from '../../../../lib/report.ts';
@@ -14,49 +14,56 @@ import type { Manager } from '../../../manager/manager.ts';
 import { type LogFollower, otherManagers } from '../log-follower.ts';
 import type { OwnManager } from '../own-manager.ts';
 import type { ManagerFiles, ManagerPorts } from '../ports.ts';
-import { beingMadeAnew, contradicted, type StartHold } from './starts.ts';
+import { resyncMessage, divergenceMessage, type StartHold } from './starts.ts';
 
 // The start check detects a manager whose disk was rolled back, for example to a VM snapshot, before its nats-server can harm the log.
 // Each start of the server gets a number, and each manager remembers a "mark" of every other one: the latest start and record that it
 // has seen. A starting manager sends its own starts to the others, which compare them with their marks.
 
 /** What a manager needs to respond to another one that is about to start its server. */
-export interface HearingPorts {
+export interface StartHandlerPorts {
   /** This manager's mark of the sender. Undefined if there is none, or while this manager's own state is in doubt. */
   readonly seen: DiskMark | undefined;
   readonly note: (mark: DiskMark) => Promise<void>;
   readonly own: OwnDisk;
   readonly managers: number;
   /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
-  readonly hasGoneOn: () => boolean;
+  readonly hasHadQuorum: () => boolean;
   readonly onOlder: (why: string, managers: number) => void;
   readonly isOnLog: (kept: number, hash: string) => Promise<true | string | undefined>;
 }
 
 /** Responds to another manager's start announcement. It checks both directions: the sender's disk may be rolled back, or this one. */
-export async function hearStart(told: StartTold, ports: HearingPorts): Promise<StartAnswer> {
-  const { seen, note, own, managers, hasGoneOn, onOlder, isOnLog } = ports;
-  const mine = whyOlder(own, told.seen);
-  const ending = mine !== undefined && !hasGoneOn();
-  if (ending) onOlder(mine, Math.max(managers, told.managers));
+export async function handleStart(
+  announcement: StartCheckRequest,
+  ports: StartHandlerPorts,
+): Promise<StartCheckResponse> {
+  const { seen, note, own, managers, hasHadQuorum, onOlder, isOnLog } = ports;
+  const ownRollbackReason = rollbackEvidence(own, announcement.seen);
+  const ending = ownRollbackReason !== undefined && !hasHadQuorum();
+  if (ending) onOlder(ownRollbackReason, Math.max(managers, announcement.managers));
   const before = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
-  const older = told.fresh ? undefined : whyOlder(told, seen);
+  const older = announcement.fresh ? undefined : rollbackEvidence(announcement, seen);
   if (older !== undefined) return { ...before, older };
-  const last = told.starts.at(-1);
+  const last = announcement.starts.at(-1);
   if (last !== undefined)
-    await note({ ...last, kept: told.kept ?? 0, generation: told.generation });
+    await note({ ...last, kept: announcement.kept ?? 0, generation: announcement.generation });
   const log =
-    ending || told.fresh || told.kept === undefined
+    ending || announcement.fresh || announcement.kept === undefined
       ? undefined
-      : await isOnLog(told.kept, told.hash);
+      : await isOnLog(announcement.kept, announcement.hash);
   return { ...before, ...(log !== undefined && { log }) };
 }
 
-export interface AskingPorts<T> {
+export interface StartQueryPorts<T> {
   readonly others: () => readonly T[];
-  readonly told: (other: T) => StartTold;
+  readonly announcement: (other: T) => StartCheckRequest;
   /** Sends the announcement to another manager. Rejects if it does not respond, and when `scope` ends. */
-  readonly ask: (other: T, told: StartTold, scope: AbortSignal) => Promise<StartAnswer>;
+  readonly send: (
+    other: T,
+    announcement: StartCheckRequest,
+    scope: AbortSignal,
+  ) => Promise<StartCheckResponse>;
   /** Whether this disk has no earlier starts, and so does not know what the others have seen of the previous disk. */
   readonly isFresh: boolean;
   /** Whether this manager has no state of its own. The others are then queried repeatedly, until one responds or the time is up. */
@@ -73,84 +80,84 @@ export type StartVerdict =
   | { readonly kind: 'older'; readonly why: string; readonly managers: number };
 
 /** Times, ms: for one response; for the whole wait for managers that are stopping their servers, or for any at all; between rounds. */
-const patienceMs = { answer: 2_000, whole: 15_000, again: 300 } as const;
+const timesMs = { answer: 2_000, whole: 15_000, again: 300 } as const;
 
 /** Queries the other managers about the data on this disk. Those that do not reply are ignored, because the majority must continue. */
-export async function askOthers<T>(
-  ports: AskingPorts<T>,
+export async function queryOthers<T>(
+  ports: StartQueryPorts<T>,
   scope: AbortSignal,
 ): Promise<StartVerdict> {
   const { others, clock, renumber, isFresh, isEmpty } = ports;
-  const patientUntil = clock.now() + patienceMs.whole;
+  const deadline = clock.now() + timesMs.whole;
   const ending = new Set<T>();
   let isNumbered = !isFresh;
-  const asked = others();
+  const peers = others();
   for (;;) {
-    const answers = await askAll(ports, asked, scope);
+    const responses = await queryAll(ports, peers, scope);
     scope.throwIfAborted();
-    for (const [other, answer] of answers)
-      if (answer.ending === true) ending.add(other);
+    for (const [other, response] of responses)
+      if (response.ending === true) ending.add(other);
       else ending.delete(other);
-    const verdict = verdictOf([...answers.values()]);
+    const verdict = verdictOf([...responses.values()]);
     if (verdict.kind !== 'go') return verdict;
-    const above = Math.max(0, ...[...answers.values()].map(({ seen }) => seen));
-    if (!isNumbered && answers.size > 0) {
+    const above = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
+    if (!isNumbered && responses.size > 0) {
       isNumbered = true;
       if (above > 0) {
         await renumber(above);
         continue;
       }
     }
-    const isWaitedFor = ending.size > 0 || (isEmpty && answers.size === 0);
-    if (!isWaitedFor || clock.now() >= patientUntil) return verdict;
-    await pause(clock, patienceMs.again, scope);
+    const isWaitedFor = ending.size > 0 || (isEmpty && responses.size === 0);
+    if (!isWaitedFor || clock.now() >= deadline) return verdict;
+    await pause(clock, timesMs.again, scope);
   }
 }
 
-function verdictOf(answers: readonly StartAnswer[]): StartVerdict {
-  const older = answers.find((answer) => answer.older !== undefined)?.older;
-  const managers = Math.max(0, ...answers.map((answer) => answer.managers));
+function verdictOf(responses: readonly StartCheckResponse[]): StartVerdict {
+  const older = responses.find((response) => response.older !== undefined)?.older;
+  const managers = Math.max(0, ...responses.map((response) => response.managers));
   if (older !== undefined) return { kind: 'older', why: older, managers };
-  const contradiction = answers.find(({ log }) => typeof log === 'string')?.log;
+  const contradiction = responses.find(({ log }) => typeof log === 'string')?.log;
   if (typeof contradiction === 'string') return { kind: 'contradiction', why: contradiction };
-  return { kind: 'go', sure: answers.some(({ log }) => log === true) };
+  return { kind: 'go', sure: responses.some(({ log }) => log === true) };
 }
 
 /** Queries all other managers once. A confirmation by one that knows the log's end ends the wait, as it covers all that others saw. */
-async function askAll<T>(
-  { told, ask, clock }: AskingPorts<T>,
+async function queryAll<T>(
+  { announcement, send, clock }: StartQueryPorts<T>,
   others: readonly T[],
   scope: AbortSignal,
-): Promise<ReadonlyMap<T, StartAnswer>> {
-  const answers = new Map<T, StartAnswer>();
+): Promise<ReadonlyMap<T, StartCheckResponse>> {
+  const responses = new Map<T, StartCheckResponse>();
   const end = new AbortController();
-  const timer = clock.setTimeout(() => end.abort(), patienceMs.answer);
+  const timer = clock.setTimeout(() => end.abort(), timesMs.answer);
   const within = firstToEnd([scope, end.signal]);
   await Promise.all(
     others.map(async (other) => {
       // managers that do not respond get another request in the next round
-      const answer = await ask(other, told(other), within).catch(() => undefined);
-      if (answer === undefined) return;
-      answers.set(other, answer);
-      if (answer.log === true) end.abort();
+      const response = await send(other, announcement(other), within).catch(() => undefined);
+      if (response === undefined) return;
+      responses.set(other, response);
+      if (response.log === true) end.abort();
     }),
   );
   clock.clearTimeout(timer);
   end.abort();
-  return answers;
+  return responses;
 }
 
 /** Interval between checks of a manager that is not admitted, ms. */
-const againMs = 3_000;
+const recheckMs = 3_000;
 
 /** The parts of this node's manager that the start check uses. */
 type Starting = Pick<OwnManager, 'membership' | 'manager' | 'starts' | 'seen' | 'restart'> & {
   readonly ports: Pick<ManagerPorts, 'client' | 'clock'> & {
-    readonly files: Pick<ManagerFiles, 'managers' | 'peers' | 'journal' | 'setAside'>;
+    readonly files: Pick<ManagerFiles, 'managers' | 'peers' | 'journal' | 'archive'>;
   };
 };
 
-type Told = Omit<StartTold, 'starts' | 'seen'>;
+type DiskReport = Omit<StartCheckRequest, 'starts' | 'seen'>;
 
 /** Before a manager's server starts, the other managers report whether they have seen a newer state of its disk. */
 export class StartCheck {
@@ -173,19 +180,19 @@ export class StartCheck {
   async passes(scope: AbortSignal): Promise<boolean> {
     const { membership, starts, ports } = this.#own;
     const { generation } = membership;
-    if (starts.hold?.kind === 'older') return this.#refuse(starts.hold);
+    if (starts.hold?.kind === 'older') return this.#archiveAndRejoin(starts.hold);
     const begun = await starts.begin(generation);
-    if ('older' in begun) return this.#refuse({ why: begun.older });
+    if ('older' in begun) return this.#archiveAndRejoin({ why: begun.older });
     const start = starts.starts.at(-1);
     this.#report('server_start', { start: start?.number, id: start?.id });
-    const told = await this.#tellingOf(generation, begun.fresh);
-    this.#kept = told.kept;
-    for (; ; await pause(ports.clock, againMs, scope)) {
+    const announcement = await this.#describeDisk(generation, begun.fresh);
+    this.#kept = announcement.kept;
+    for (; ; await pause(ports.clock, recheckMs, scope)) {
       scope.throwIfAborted();
-      const verdict = await this.#ask(told, scope);
-      if (verdict.kind === 'older') return this.#refuse(verdict);
+      const verdict = await this.#query(announcement, scope);
+      if (verdict.kind === 'older') return this.#archiveAndRejoin(verdict);
       if (verdict.kind === 'contradiction' && starts.hold?.why !== verdict.why) {
-        this.#report('log_contradicted', { why: contradicted(verdict.why) }, 'warn');
+        this.#report('log_contradicted', { why: divergenceMessage(verdict.why) }, 'warn');
         await starts.setHold(verdict);
       }
       if (verdict.kind === 'go' && verdict.sure) await starts.setHold(undefined);
@@ -194,21 +201,25 @@ export class StartCheck {
     }
   }
 
-  #ask(told: Told, scope: AbortSignal): Promise<StartVerdict> {
+  #query(announcement: DiskReport, scope: AbortSignal): Promise<StartVerdict> {
     const { membership, ports, starts, seen } = this.#own;
     const { files, client, clock } = ports;
-    return askOthers(
+    return queryOthers(
       {
         others: () => otherManagers(files, membership.nodeId),
-        told: ({ nodeId }) => {
+        announcement: ({ nodeId }) => {
           const mark = seen.of(nodeId);
-          return { ...told, starts: starts.starts, ...(mark !== undefined && { seen: mark }) };
+          return {
+            ...announcement,
+            starts: starts.starts,
+            ...(mark !== undefined && { seen: mark }),
+          };
         },
-        ask: ({ addr }, what, within) => client.tellStart(addr, what, within),
-        isFresh: told.fresh,
-        isEmpty: told.fresh && membership.joining === true,
+        send: ({ addr }, message, within) => client.announceStart(addr, message, within),
+        isFresh: announcement.fresh,
+        isEmpty: announcement.fresh && membership.joining === true,
         renumber: async (above) => {
-          await starts.begin(told.generation, above);
+          await starts.begin(announcement.generation, above);
         },
         clock,
       },
@@ -217,19 +228,19 @@ export class StartCheck {
   }
 
   /** Describes this disk's state in the given generation, for the announcement to the other managers. */
-  async #tellingOf(generation: number, isFirst: boolean): Promise<Told> {
+  async #describeDisk(generation: number, isFirst: boolean): Promise<DiskReport> {
     const { starts, ports } = this.#own;
     const { files } = ports;
     const fresh = isFirst || !starts.hasStore(generation);
-    const told = { generation, fresh, managers: files.peers().length, hash: '' };
+    const announcement = { generation, fresh, managers: files.peers().length, hash: '' };
     try {
       const { checkpoint, records } = await files.journal(generation).load();
       const last = records.at(-1);
-      if (last !== undefined) return { ...told, kept: last.seq, hash: hashOf(last.data) };
-      return { ...told, kept: checkpoint?.seq ?? 0, hash: checkpoint?.hash ?? '' };
+      if (last !== undefined) return { ...announcement, kept: last.seq, hash: hashOf(last.data) };
+      return { ...announcement, kept: checkpoint?.seq ?? 0, hash: checkpoint?.hash ?? '' };
     } catch (error) {
       // A damaged journal proves nothing, and is fetched again later.
-      if (error instanceof JournalError) return told;
+      if (error instanceof JournalError) return announcement;
       throw error;
     }
   }
@@ -239,7 +250,7 @@ export class StartCheck {
    * managers, the JetStream store stays and is brought up to date. That is safe, because neither writes without the other. It is also
    * necessary, because the other one could not admit a new server without this one.
    */
-  async #refuse({ why, managers = 0 }: Omit<StartHold, 'kind'>): Promise<false> {
+  async #archiveAndRejoin({ why, managers = 0 }: Omit<StartHold, 'kind'>): Promise<false> {
     const own = this.#own;
     const { starts, seen } = own;
     const { files } = own.ports;
@@ -247,10 +258,10 @@ export class StartCheck {
     // after a crash in what follows, the next start continues from here
     await starts.setHold({ kind: 'older', why, managers: known });
     const { founding: _, ...place } = own.membership;
-    const dir = files.setAside(place.generation, known > 2);
+    const dir = files.archive(place.generation, known > 2);
     await seen.forget();
-    await starts.setAside({ why, dir });
-    this.#report('rolled_back_disk_set_aside', { why, dir, todo: beingMadeAnew }, 'warn');
+    await starts.markArchived({ why, dir });
+    this.#report('rolled_back_disk_set_aside', { why, dir, todo: resyncMessage }, 'warn');
     own.restart({ ...place, joining: true });
     return false;
   }
@@ -260,10 +271,10 @@ export class StartCheck {
    * each other's. Rejects with a `Fault`.
    * @param nodeId from a manager's certificate that the sender has shown and proved
    */
-  async hear(nodeId: string, told: StartTold): Promise<StartAnswer> {
+  async handle(nodeId: string, announcement: StartCheckRequest): Promise<StartCheckResponse> {
     const { manager, ports, starts, seen } = this.#own;
     this.#requireManager(nodeId);
-    const answer = await hearStart(told, {
+    const response = await handleStart(announcement, {
       // marks that came with a doubtful state may belong to no history
       seen: starts.hold === undefined ? seen.of(nodeId) : undefined,
       note: (mark) => {
@@ -272,15 +283,16 @@ export class StartCheck {
       },
       own: this.#ownDisk(manager),
       managers: ports.files.peers().length,
-      hasGoneOn: () => starts.hold !== undefined || manager?.hasGoneOn() === true,
-      onOlder: (why, managers) => this.#end({ kind: 'older', why, managers }, nodeId),
+      hasHadQuorum: () => starts.hold !== undefined || manager?.hasHadQuorum() === true,
+      onOlder: (why, managers) => this.#restartWithHold({ kind: 'older', why, managers }, nodeId),
       isOnLog: (kept, hash) =>
-        manager?.generation === told.generation
+        manager?.generation === announcement.generation
           ? manager.isOnLog(kept, hash)
           : Promise.resolve(undefined),
     });
-    if (typeof answer.log === 'string') this.#tellOf(nodeId, told, answer.log);
-    return answer;
+    if (typeof response.log === 'string')
+      this.#reportDivergence(nodeId, announcement, response.log);
+    return response;
   }
 
   /** Refuses nodes that are no longer managers as far as this one knows: they must not end another manager's server. */
@@ -303,7 +315,7 @@ export class StartCheck {
   }
 
   /** Restarts the manager after a rollback was detected, even if the hold cannot be stored. The next start runs the same check. */
-  #end(hold: StartHold, by: string): void {
+  #restartWithHold(hold: StartHold, by: string): void {
     const own = this.#own;
     const report = this.#report;
     report('disk_rolled_back', { why: hold.why, by }, 'warn');
@@ -318,8 +330,8 @@ export class StartCheck {
   }
 
   /** Records in the state, as a notice for operators, that another manager has diverged from the log. */
-  #tellOf(nodeId: string, { starts }: StartTold, why: string): void {
-    const body = { nodeId, ...starts.at(-1), notice: contradicted(why) };
+  #reportDivergence(nodeId: string, { starts }: StartCheckRequest, why: string): void {
+    const body = { nodeId, ...starts.at(-1), notice: divergenceMessage(why) };
     this.#own.manager
       ?.command('manager.started', body)
       .catch((error: unknown) => this.#report('notice_not_taken', { error: String(error) }));

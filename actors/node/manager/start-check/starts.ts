@@ -3,7 +3,7 @@ import {
   type DiskMark,
   laterMark,
   type Start,
-  startsKept,
+  startsRetained,
 } from '../../../../domain/managers/membership/starts.ts';
 import type { View } from '../../../../domain/store/view.ts';
 import { Queue, Rounds } from '../../../../lib/async.ts';
@@ -38,13 +38,13 @@ export class SeenDisks {
   }
 
   /** Records a manager's mark if it is later than the known one. It is written to the disk by the next `flush`. */
-  note(nodeId: string, told: DiskMark): void {
+  note(nodeId: string, reported: DiskMark): void {
     const before = this.#seen.get(nodeId);
-    const mark = laterMark(before, told);
+    const mark = laterMark(before, reported);
     if (mark !== before) this.#seen = new Map(this.#seen).set(nodeId, mark);
   }
   /** Records that a manager's journal of this generation is on its disk up to `kept`, whichever start wrote it. */
-  noteKept(nodeId: string, generation: number, kept: number): void {
+  notePersisted(nodeId: string, generation: number, kept: number): void {
     const mark = this.#seen.get(nodeId);
     if (mark !== undefined) this.note(nodeId, { ...mark, kept, generation });
   }
@@ -58,8 +58,8 @@ export class SeenDisks {
 
   /** Drops all managers but these. */
   keepOnly(nodeIds: ReadonlySet<string>): void {
-    const kept = [...this.#seen].filter(([nodeId]) => nodeIds.has(nodeId));
-    if (kept.length < this.#seen.size) this.#seen = new Map(kept);
+    const remaining = [...this.#seen].filter(([nodeId]) => nodeIds.has(nodeId));
+    if (remaining.length < this.#seen.size) this.#seen = new Map(remaining);
   }
 
   /** Drops all marks: they came with a state that is no longer used, and may belong to no history. */
@@ -90,33 +90,33 @@ export interface StartHold {
   readonly managers?: number;
 }
 /** A state that was archived instead of being used: the reason, and its directory. */
-export interface Aside {
+export interface ArchivedState {
   readonly why: string;
   readonly dir: string;
 }
 
 /** Returns the message for users about a manager whose state has diverged. */
-export const contradicted = (why: string): string =>
+export const divergenceMessage = (why: string): string =>
   `This manager's state has diverged from the other managers: ${why}. ` +
   'It stays inactive until you run one of these on its host: "natswarm follow" to archive its state and adopt theirs, ' +
   'or "docker swarm init --force-new-cluster" to recover the swarm from its state.';
-export const rolledBack = ({ why, dir }: Aside): string =>
+export const archivedMessage = ({ why, dir }: ArchivedState): string =>
   `This manager's local state was archived: ${why}. It was moved to ${dir} in the state directory.`;
-export const beingMadeAnew =
+export const resyncMessage =
   'The manager is resynchronizing from its peers, which requires a quorum.';
 
 /**
  * The content of the start file, which lies beside the JetStream store. `step` distinguishes states of the store within one start. It
  * is written into the store first and into this file second, so a store that is behind the file is an old copy.
  */
-export interface KeptStarts {
+export interface StartFile {
   /** The most recent starts. Empty after the state was archived. */
   readonly starts: readonly Start[];
   /** The number of the latest start. It survives when `starts` is cleared. */
   readonly count: number;
   readonly step: number;
   readonly hold?: StartHold | undefined;
-  readonly aside?: Aside | undefined;
+  readonly aside?: ArchivedState | undefined;
 }
 export type StartInStore = Start & { readonly step: number };
 
@@ -124,27 +124,31 @@ export type StartInStore = Start & { readonly step: number };
  * Returns the start file for a manager that becomes a worker. The count is kept, so that its numbers continue after a promotion. An
  * earlier announcement may reach another manager only then, and must not appear newer than the new disk.
  */
-export const startsOver = ({ count }: KeptStarts): KeptStarts => ({ starts: [], count, step: 0 });
+export const startFileAfterDemotion = ({ count }: StartFile): StartFile => ({
+  starts: [],
+  count,
+  step: 0,
+});
 
 /** The two places where starts are stored. What is written is durable when the promise resolves. */
 export interface StartDisk {
   /** Reads the start file. Returns undefined if no start was counted yet. */
-  beside(): KeptStarts | undefined;
-  writeBeside(kept: KeptStarts): Promise<void>;
+  readStartFile(): StartFile | undefined;
+  writeStartFile(startFile: StartFile): Promise<void>;
   /** Reports whether the generation has a JetStream store. Without one, there is nothing that could be rolled back. */
   hasStore(generation: number): boolean;
-  inStore(generation: number): Promise<StartInStore | undefined>;
+  readFromStore(generation: number): Promise<StartInStore | undefined>;
   writeInStore(generation: number, start: StartInStore): Promise<void>;
 }
 
-const none: KeptStarts = { starts: [], count: 0, step: 0 };
+const none: StartFile = { starts: [], count: 0, step: 0 };
 const storeIsOlder = 'the JetStream store is older than the rest of the state directory';
 
 /** Counts the starts of this manager's server, both in its JetStream store and in the start file. */
 export class Starts {
   readonly #disk: StartDisk;
   readonly #newId: () => string;
-  #kept: KeptStarts | undefined;
+  #startFile: StartFile | undefined;
   readonly #writes = new Queue();
 
   /** `newId` must return a unique hexadecimal ID for each start. */
@@ -159,7 +163,7 @@ export class Starts {
   get hold(): StartHold | undefined {
     return this.#read().hold;
   }
-  get aside(): Aside | undefined {
+  get archivedState(): ArchivedState | undefined {
     return this.#read().aside;
   }
   hasStore(generation: number): boolean {
@@ -175,64 +179,64 @@ export class Starts {
     generation: number,
     above = 0,
   ): Promise<{ readonly fresh: boolean } | { readonly older: string }> {
-    return this.#change(async (kept) => {
+    return this.#change(async (startFile) => {
       const older = this.hasStore(generation)
-        ? storeTrouble(kept, await this.#disk.inStore(generation))
+        ? staleStoreReason(startFile, await this.#disk.readFromStore(generation))
         : undefined;
       if (older !== undefined) return { older };
-      const start = { number: Math.max(kept.count, above) + 1, id: this.#newId() };
-      const starts = [...kept.starts, start].slice(-startsKept);
-      await this.#write(generation, { ...kept, starts, count: start.number, step: 0 }, start);
-      return { fresh: kept.starts.length === 0 };
+      const start = { number: Math.max(startFile.count, above) + 1, id: this.#newId() };
+      const starts = [...startFile.starts, start].slice(-startsRetained);
+      await this.#write(generation, { ...startFile, starts, count: start.number, step: 0 }, start);
+      return { fresh: startFile.starts.length === 0 };
     });
   }
 
   /** Advances the step counter, so that earlier copies of the store count as stale. Called after it changed, or its server exited. */
   step(generation: number): Promise<void> {
-    return this.#change(async (kept) => {
-      const start = kept.starts.at(-1);
+    return this.#change(async (startFile) => {
+      const start = startFile.starts.at(-1);
       // The store may have been archived, or its generation left.
       if (start === undefined || !this.hasStore(generation)) return;
-      await this.#write(generation, { ...kept, step: kept.step + 1 }, start);
+      await this.#write(generation, { ...startFile, step: startFile.step + 1 }, start);
     });
   }
 
   /** Prevents the start of the server until the hold is removed. */
   setHold(hold: StartHold | undefined): Promise<void> {
-    return this.#change((kept) => this.#writeBeside({ ...kept, hold }));
+    return this.#change((startFile) => this.#writeStartFile({ ...startFile, hold }));
   }
 
   /** Records that the state was archived, and clears the start history and the hold. */
-  setAside(aside: Aside): Promise<void> {
-    return this.#change((kept) =>
-      this.#writeBeside({ ...kept, starts: [], hold: undefined, aside }),
+  markArchived(aside: ArchivedState): Promise<void> {
+    return this.#change((startFile) =>
+      this.#writeStartFile({ ...startFile, starts: [], hold: undefined, aside }),
     );
   }
   /** Clears the record of the archived state, once the manager has the cluster's state again. */
-  clearAside(): Promise<void> {
-    return this.#change((kept) => this.#writeBeside({ ...kept, aside: undefined }));
+  clearArchived(): Promise<void> {
+    return this.#change((startFile) => this.#writeStartFile({ ...startFile, aside: undefined }));
   }
 
-  #change<T>(work: (kept: KeptStarts) => Promise<T>): Promise<T> {
+  #change<T>(work: (startFile: StartFile) => Promise<T>): Promise<T> {
     return this.#writes.run(() => work(this.#read()));
   }
 
-  async #write(generation: number, kept: KeptStarts, start: Start): Promise<void> {
-    await this.#disk.writeInStore(generation, { ...start, step: kept.step });
-    await this.#writeBeside(kept);
+  async #write(generation: number, startFile: StartFile, start: Start): Promise<void> {
+    await this.#disk.writeInStore(generation, { ...start, step: startFile.step });
+    await this.#writeStartFile(startFile);
   }
-  async #writeBeside(kept: KeptStarts): Promise<void> {
-    await this.#disk.writeBeside(kept);
-    this.#kept = kept;
+  async #writeStartFile(startFile: StartFile): Promise<void> {
+    await this.#disk.writeStartFile(startFile);
+    this.#startFile = startFile;
   }
-  #read(): KeptStarts {
-    return (this.#kept ??= this.#disk.beside() ?? none);
+  #read(): StartFile {
+    return (this.#startFile ??= this.#disk.readStartFile() ?? none);
   }
 }
 
 /** Returns why the store is stale, or undefined if it is not. The store is written first, so a current one is never behind the file. */
-function storeTrouble(
-  { starts, step }: KeptStarts,
+function staleStoreReason(
+  { starts, step }: StartFile,
   inStore: StartInStore | undefined,
 ): string | undefined {
   const last = starts.at(-1);

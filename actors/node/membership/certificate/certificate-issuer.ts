@@ -10,7 +10,7 @@ import type { NodeRole } from '../../../../domain/model/spec.ts';
 import { joinsPerS } from '../../../../domain/spec/labels/cluster.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import type { Manager } from '../../../manager/manager.ts';
-import type { Issued, JoinAsk, RejoinAsk } from './issued.ts';
+import type { Issued, JoinBody, RejoinBody } from './issued.ts';
 
 /** A node's public key as commands have it. */
 export interface NodeKey {
@@ -71,28 +71,28 @@ export class CertificateIssuer {
     this.#options = options;
   }
 
-  async admit(ask: JoinAsk, peer: string): Promise<Issued> {
+  async admit(body: JoinBody, peer: string): Promise<Issued> {
     const { tools, turn } = this.#options;
     const manager = this.#options.manager();
     const cluster = await clusterOf(manager);
-    const asked = roleOfToken(cluster, ask.token, (a, b) => tools.tokenMatches(a, b));
-    requireJoinLevel(cluster, asked, ask.featureLevel);
-    const request = tools.request(ask.request);
+    const tokenRole = roleOfToken(cluster, body.token, (a, b) => tools.tokenMatches(a, b));
+    requireJoinLevel(cluster, tokenRole, body.featureLevel);
+    const request = tools.request(body.request);
     const { nodeId, key, pin } = request;
     if (manager.view().node(nodeId) === undefined) await turn(joinsPerS(cluster.spec.Labels ?? {}));
     const [certificate] = await Promise.all([
-      tools.sign(cluster, nodeId, asked, request),
+      tools.sign(cluster, nodeId, tokenRole, request),
       this.#gathered(),
     ]);
     const { result } = await manager.command('node.join', {
       nodeId,
-      token: ask.token,
+      token: body.token,
       pin,
       key,
-      availability: ask.availability,
-      labels: ask.labels,
+      availability: body.availability,
+      labels: body.labels,
       // oxlint-disable-next-line regex/linear-time -- the input is a peer's IP address
-      addr: ask.addr === '' ? peer.replace(/^::ffff:|%.*$/g, '') : ask.addr,
+      addr: body.addr === '' ? peer.replace(/^::ffff:|%.*$/g, '') : body.addr,
     });
     const { role } = result as Pick<Issued, 'role'>;
     return granted(manager, { nodeId, clusterId: cluster.id, role, certificate });
@@ -106,25 +106,25 @@ export class CertificateIssuer {
     const node = manager.view().node(holder.nodeId);
     if (node === undefined || holder.role === 'client')
       throw new Fault('PermissionDenied', `node ${holder.nodeId} is not in the cluster`);
-    return this.#renewed(manager, cluster, node, request, (asked) =>
-      manager.command('node.pin', { nodeId: node.id, ...keysOf(asked, holder) }),
+    return this.#renewed(manager, cluster, node, request, (requested) =>
+      manager.command('node.pin', { nodeId: node.id, ...keysOf(requested, holder) }),
     );
   }
 
   /** Readmits a member whose certificate is not accepted. It needs a token for its role, and a proof by a key that was certified for it. */
-  async rejoin(ask: RejoinAsk, channel: string): Promise<Issued> {
+  async rejoin(body: RejoinBody, channel: string): Promise<Issued> {
     const { tools } = this.#options;
     const manager = this.#options.manager();
     const cluster = await clusterOf(manager);
-    const { token, nodeId, proof } = ask;
+    const { token, nodeId, proof } = body;
     roleOfToken(cluster, token, (a, b) => tools.tokenMatches(a, b));
     const node = manager.view().node(nodeId);
-    const claim = { clusterId: cluster.id, nodeId, channel, requestPem: ask.request };
+    const claim = { clusterId: cluster.id, nodeId, channel, requestPem: body.request };
     const keys = node === undefined ? [] : issuedKeys(node).map(({ key }) => key);
     const held = tools.provedBy(claim, proof, keys);
     if (node === undefined || held === undefined) throw unknownKey();
-    return this.#renewed(manager, cluster, node, ask.request, (asked) =>
-      manager.command('node.rejoin', { nodeId, token, ...keysOf(asked, held) }),
+    return this.#renewed(manager, cluster, node, body.request, (requested) =>
+      manager.command('node.rejoin', { nodeId, token, ...keysOf(requested, held) }),
     );
   }
 
@@ -138,7 +138,7 @@ export class CertificateIssuer {
     cluster: Cluster,
     { id: nodeId, role }: Node,
     text: string,
-    note: (asked: NodeKey) => Promise<unknown>,
+    note: (requested: NodeKey) => Promise<unknown>,
   ): Promise<Issued> {
     const { tools } = this.#options;
     const request = tools.request(text);
@@ -169,9 +169,9 @@ function granted(manager: Manager, issued: Omit<Issued, 'roots' | 'managers'>): 
 }
 
 /** Returns the command fields for a requested key and the one in use. */
-const keysOf = (asked: NodeKey, held: NodeKey) => ({
-  key: asked.key,
+const keysOf = (requested: NodeKey, held: NodeKey) => ({
+  key: requested.key,
   heldKey: held.key,
-  pin: asked.pin,
+  pin: requested.pin,
   held: held.pin,
 });

@@ -2,7 +2,7 @@ import type { ManagerAddress } from '../../../../domain/managers/ca/membership.t
 import type { Labels, NodeRole } from '../../../../domain/model/spec.ts';
 
 /** What a node that wants to join sends; nothing of it is trusted. */
-export interface JoinAsk {
+export interface JoinBody {
   readonly token: string;
   /** The PKCS#10 request, PEM. Only its public key is used. */
   readonly request: string;
@@ -16,7 +16,7 @@ export interface JoinAsk {
 }
 
 /** The request of a member whose certificate is no longer accepted. */
-export interface RejoinAsk {
+export interface RejoinBody {
   readonly token: string;
   readonly nodeId: string;
   readonly request: string;

@@ -56,7 +56,7 @@ export const renewalPart = <T>(options: NodeRenewalOptions<T>): Part => {
 };
 
 /** Returns a warning for the user if the certificate has expired, and otherwise ''. */
-export const complaintOf = ({ notAfter }: HeldCertificate, now: number): string =>
+export const expiryWarningOf = ({ notAfter }: HeldCertificate, now: number): string =>
   now <= notAfter
     ? ''
     : 'the certificate of this node has expired; if no manager renews it, let it back in with "docker swarm join" and a token';

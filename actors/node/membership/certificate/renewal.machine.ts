@@ -32,7 +32,7 @@ export interface RenewalEvent {
 }
 
 /** The wall clock may jump, and a machine may sleep: it is read this often, ms. */
-const lookAgainMs = 600_000;
+const clockCheckMs = 600_000;
 
 interface Context {
   /** When to renew, wall clock, ms. */
@@ -53,7 +53,7 @@ const renewal = setup({
     prefer: assign((_, first: string | undefined) => ({ first })),
   },
   guards: { isDue: () => false },
-  delays: { untilDue: lookAgainMs },
+  delays: { untilDue: clockCheckMs },
 });
 
 /** Renews the node's certificate at the time that `domain/managers/ca/renewal.ts` gives, and repeats it after failures. */
@@ -110,5 +110,5 @@ export const provideRenewal = ({ held, hasBegun, renew, now, random, log }: Rene
       reportRenewed: () => log('certificate_renewed', held()),
     },
     guards: { isDue: ({ context }) => now() >= context.at },
-    delays: { untilDue: ({ context }) => Math.min(lookAgainMs, context.at - now()) },
+    delays: { untilDue: ({ context }) => Math.min(clockCheckMs, context.at - now()) },
   });

@@ -1,8 +1,8 @@
-import type { StartAnswer, StartTold } from '../../../../bus/bodies.ts';
+import type { StartCheckResponse, StartCheckRequest } from '../../../../bus/bodies.ts';
 import type { Checkpoint } from '../../../../bus/ports.ts';
 import { trustedRootsPem } from '../../../../domain/managers/ca/signing.ts';
 import { daemonFault, Fault } from '../../../../domain/common/errors.ts';
-import type { ManagerTold, Node } from '../../../../domain/model/objects.ts';
+import type { ManagerReport, Node } from '../../../../domain/model/objects.ts';
 import type { Report } from '../../../../lib/report.ts';
 import type { Manager } from '../../../manager/manager.ts';
 import { type LogOffer, logOffer } from '../../manager/log-membership.ts';
@@ -13,7 +13,7 @@ import { CertificateIssuer, type CertificateTools } from '../certificate/certifi
 import { joinPace } from './join-pace.ts';
 
 /** A node with a manager's certificate, and the pin of the key that its connection has proved. */
-interface Asker {
+interface Requester {
   readonly nodeId: string;
   readonly pin: string;
 }
@@ -22,13 +22,13 @@ interface Asker {
 export class ManagerJoinHandler implements JoinHandler {
   readonly certificates: CertificateIssuer;
   readonly #own: Pick<OwnManager, 'identity' | 'manager' | 'ports'>;
-  readonly #startCheck: Pick<StartCheck, 'hear'>;
+  readonly #startCheck: Pick<StartCheck, 'handle'>;
   readonly #report: Report;
   readonly #tools: CertificateTools;
 
   constructor(
     own: Pick<OwnManager, 'identity' | 'manager' | 'ports'>,
-    startCheck: Pick<StartCheck, 'hear'>,
+    startCheck: Pick<StartCheck, 'handle'>,
     report: Report,
     scope: AbortSignal,
   ) {
@@ -50,10 +50,13 @@ export class ManagerJoinHandler implements JoinHandler {
     return manager?.view().cluster()?.rootCa.certPem ?? ports.files.roots();
   }
 
-  async hearStart(certificate: Uint8Array, told: StartTold): Promise<StartAnswer> {
+  async handleStart(
+    certificate: Uint8Array,
+    announcement: StartCheckRequest,
+  ): Promise<StartCheckResponse> {
     const { identity, ports } = this.#own;
     const { nodeId } = this.#managerIn(certificate, ports.files.roots(), identity.clusterId);
-    return this.#startCheck.hear(nodeId, told);
+    return this.#startCheck.handle(nodeId, announcement);
   }
 
   /**
@@ -68,12 +71,12 @@ export class ManagerJoinHandler implements JoinHandler {
     return logOffer(manager.view(), manager.generation);
   }
 
-  async enroll(certificate: Uint8Array, told: ManagerTold): Promise<void> {
+  async enroll(certificate: Uint8Array, announcement: ManagerReport): Promise<void> {
     const { manager, node, nodeId, pin } = this.#member(certificate);
     if (node.spec.Role !== 'manager') throw notManager(nodeId);
     // a manager that was removed and promoted again may still have its previous key
     if (node.pins?.includes(pin) !== true) await manager.command('node.pin', { nodeId, pin });
-    await manager.command('manager.enroll', { ...told, nodeId });
+    await manager.command('manager.enroll', { ...announcement, nodeId });
   }
 
   /** Returns a snapshot of the state, even to a manager that will be removed, because one of two managers cannot lead without the other. */
@@ -92,17 +95,17 @@ export class ManagerJoinHandler implements JoinHandler {
   }
 
   /** Authenticates a certificate as that of a manager in the state. Throws a `Fault` otherwise. */
-  #member(certificate: Uint8Array): Asker & { readonly manager: Manager; readonly node: Node } {
+  #member(certificate: Uint8Array): Requester & { readonly manager: Manager; readonly node: Node } {
     const manager = this.#running();
     const cluster = manager.view().cluster();
     if (cluster === undefined) throw new Fault('Unavailable', 'there is no cluster yet');
-    const asker = this.#managerIn(certificate, trustedRootsPem(cluster), cluster.id);
-    const node = manager.view().node(asker.nodeId);
-    if (node?.role !== 'manager') throw notManager(asker.nodeId);
-    return { ...asker, manager, node };
+    const requester = this.#managerIn(certificate, trustedRootsPem(cluster), cluster.id);
+    const node = manager.view().node(requester.nodeId);
+    if (node?.role !== 'manager') throw notManager(requester.nodeId);
+    return { ...requester, manager, node };
   }
 
-  #managerIn(certificate: Uint8Array, roots: string, clusterId: string): Asker {
+  #managerIn(certificate: Uint8Array, roots: string, clusterId: string): Requester {
     const { nodeId, pin, role } = this.#tools.holder(certificate, roots, clusterId);
     if (role !== 'manager')
       throw new Fault('PermissionDenied', `node ${nodeId} has no manager's certificate`);

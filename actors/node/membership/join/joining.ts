@@ -16,7 +16,7 @@ const retry = { firstMs: 2_000, maxMs: 30_000 } as const;
  * connections at once; otherwise it continues until the scope ends.
  * @param isAwaited whether a client still waits for the result
  */
-export async function persist<T>(
+export async function retryWhileUnavailable<T>(
   attempt: () => Promise<T>,
   isAwaited: () => boolean,
   clock: Clock,
@@ -42,7 +42,7 @@ export interface JoiningOptions<T> {
   readonly attempt: JoinAttempt<T>;
   readonly clock: Clock;
   /** How long the client waits, ms; the join continues afterwards. */
-  readonly patienceMs: number;
+  readonly clientTimeoutMs: number;
   readonly scope: AbortSignal;
 }
 
@@ -55,11 +55,11 @@ export class Joining<T> {
   /** Why the last try failed; '' for none. */
   error = '';
 
-  constructor({ request, addresses, attempt, clock, patienceMs, scope }: JoiningOptions<T>) {
+  constructor({ request, addresses, attempt, clock, clientTimeoutMs, scope }: JoiningOptions<T>) {
     this.request = request;
     this.addresses = addresses;
-    const until = clock.now() + patienceMs;
-    this.joined = persist(
+    const until = clock.now() + clientTimeoutMs;
+    this.joined = retryWhileUnavailable(
       () => firstOf(request.remoteAddrs, (addr) => attempt(addr, scope)),
       () => clock.now() < until,
       clock,
@@ -72,12 +72,12 @@ export class Joining<T> {
 /** Tries one manager after the other until one responds. A manager's own refusal is final. */
 export async function firstOf<T>(
   addrs: readonly string[],
-  ask: (addr: string) => Promise<T>,
+  send: (addr: string) => Promise<T>,
 ): Promise<T> {
   let last: unknown;
   for (const addr of addrs)
     try {
-      return await ask(addr);
+      return await send(addr);
     } catch (error) {
       if (!(error instanceof Fault) || error.code !== 'Unavailable') throw error;
       last = error;

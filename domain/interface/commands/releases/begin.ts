@@ -3,12 +3,12 @@ import { limits } from '../../../common/limits.ts';
 import type { Release, ReleaseRequest, ServiceNodes } from '../../../model/release.ts';
 import { printableLine } from '../../../common/printable.ts';
 import { compact } from '../../../common/compact.ts';
-import { fetchingOf, queueOf, trimmed, unfinishedOf } from '../../../releases/history.ts';
+import { fetchingOf, queueOf, trimHistory, unfinishedOf } from '../../../releases/history.ts';
 import { baselineOf } from '../../../releases/interim.ts';
 import { servicesToFetch, templatesToFetch } from '../../../releases/likely-nodes.ts';
 import { ownRegistriesOf } from '../../../releases/own-registries.ts';
 import { failUnapplied } from '../../../releases/plan-fetch.ts';
-import { ended, failureOf } from '../../../releases/plan-release.ts';
+import { endRelease, failureOf } from '../../../releases/plan-release.ts';
 import type { Standing } from '../../../releases/standing.ts';
 import { type Change, patchOf } from '../../../store/changes.ts';
 import type { View } from '../../../store/view.ts';
@@ -78,7 +78,7 @@ const imagesToFetch = (
  * Returns the decision that adds the release. It applies the stack's changes at once, unless an image is unavailable, or nodes must
  * fetch images first. In the last case, it stores the request, which is decided again after the fetch.
  */
-export function begin(
+export function beginRelease(
   view: View,
   given: Submitter,
   { command, draft, own, steps }: Decided,
@@ -90,7 +90,7 @@ export function begin(
   const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
   const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
   const unfinished = unfinishedOf(view, given.id);
-  if (unfinished) draft.apply(ended(unfinished, 'replaced', ctx.now));
+  if (unfinished) draft.apply(endRelease(unfinished, 'replaced', ctx.now));
 
   const needsImages = !own.isRepeat && !given.ignoreImages;
   const ownRegistries = needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
@@ -101,7 +101,7 @@ export function begin(
   if (fetched) {
     const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
     draft.apply(patchOf('release', fetched.id, { ...fields, ...applied }));
-    draft.apply(...trimmed(draft.view, given.id));
+    draft.apply(...trimHistory(draft.view, given.id));
     return { changes: draft.changes, result: resultOf(fetched) };
   }
 
@@ -143,7 +143,7 @@ export function begin(
 function add(draft: Draft, given: Submitter, own: OwnFields): Release {
   const { now, sender } = draft.ctx;
   const fetching = fetchingOf(draft.view, given.id);
-  if (fetching) draft.apply(ended(fetching, 'replaced', now));
+  if (fetching) draft.apply(endRelease(fetching, 'replaced', now));
   const waiters = queueOf(draft.view, given.id, now).filter(
     ({ key }) => key !== shortText(given.key),
   );

@@ -1,5 +1,5 @@
 import { sendersOf } from '../../../orchestration/sessions/client-identity.ts';
-import { holdsRight } from '../../clients/rights.ts';
+import { holdsPermission } from '../../clients/permissions.ts';
 import type { ContentChange } from '../../../model/dependency.ts';
 import { dependencySpecFrom } from '../../../spec/dependency.ts';
 import { newestOf } from '../../../releases/content.ts';
@@ -23,7 +23,7 @@ export interface CheckedSecrets {
 function mayCompare(view: View, sender: string | undefined): boolean {
   const clients = sendersOf(view, sender);
   if (clients === undefined) return true;
-  return clients.length > 0 && clients.every((client) => holdsRight(client, 'release.submit'));
+  return clients.length > 0 && clients.every((client) => holdsPermission(client, 'release.submit'));
 }
 
 /**

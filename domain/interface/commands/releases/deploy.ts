@@ -1,6 +1,6 @@
-import { createOf, updateOf } from '../dependency.ts';
+import { createCommandFor, updateCommandFor } from '../dependency.ts';
 import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
+import { renewCommandFor } from '../new-version.ts';
 import { PortConflict } from '../port-conflicts.ts';
 import { serviceCreate, serviceRemove, serviceUpdateWith } from '../service.ts';
 import { listIn } from '../../../store/kinds/kind.ts';
@@ -21,7 +21,7 @@ import { stackLabel, stackOf } from '../../../spec/labels/stack.ts';
 import type { View } from '../../../store/view.ts';
 import { newestOf, servicesOf } from '../../../releases/content.ts';
 import { Interim } from '../../../releases/interim.ts';
-import { contentChangeOf, keptSecretWarning } from '../../../releases/secret-values.ts';
+import { contentChangeOf, rotatedSecretWarning } from '../../../releases/secret-values.ts';
 import { type Draft, inAnyOrder, type Step } from './draft.ts';
 import { suspended } from '../../../releases/suspended.ts';
 
@@ -149,19 +149,24 @@ export class Deploy {
     const { Name, Data } = spec;
     const known = newestOf(draft.view, kind, Name);
     if (known === undefined) {
-      this.created.push({ kind, id: draft.run(createOf(kind), body) });
+      this.created.push({ kind, id: draft.run(createCommandFor(kind), body) });
       this.steps.push(`Creating ${kind} ${Name}`);
       return;
     }
-    const kept = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
-    if (kept && kept.id !== known.id) return;
+    const preserved = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
+    if (preserved && preserved.id !== known.id) return;
     const change = contentChangeOf(draft.ctx.sha256, known, Data);
-    if (change === 'kept') draft.warnings.push(keptSecretWarning(Name));
+    if (change === 'kept') draft.warnings.push(rotatedSecretWarning(Name));
     if (change === 'changed' && stackOf(known.spec.Labels) === this.#stack)
-      draft.run(renewOf(kind), { spec: { Name, Data }, noRoll: true, keep: true, deploy: true });
+      draft.run(renewCommandFor(kind), {
+        spec: { Name, Data },
+        noRoll: true,
+        keep: true,
+        deploy: true,
+      });
     const { id, meta } = newestOf(draft.view, kind, Name) ?? known;
     const update = change === 'kept' ? { spec: { ...spec, Data: '' } } : body;
-    draft.run(updateOf(kind), { ...update, id, version: meta.version });
+    draft.run(updateCommandFor(kind), { ...update, id, version: meta.version });
   }
 
   /**

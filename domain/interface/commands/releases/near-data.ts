@@ -47,7 +47,11 @@ const constraintsOf = ({ TaskTemplate }: ServiceSpec): readonly string[] =>
  * Returns the spec with placement constraints that allow the nodes with its data.
  * If its own constraints exclude them, it gets the service's present constraints, or else loses the offending ones.
  */
-export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpec): ServiceSpec {
+export function withReachableData(
+  { view, warnings }: Draft,
+  id: string,
+  spec: ServiceSpec,
+): ServiceSpec {
   const nodes = dataNodesOf(view, id, spec);
   const fits = (constraints: readonly string[]): boolean =>
     nodes.every((node) => nodeMatches(parseConstraints(constraints), node));
@@ -55,12 +59,12 @@ export function nearData({ view, warnings }: Draft, id: string, spec: ServiceSpe
   const [old, present] = [constraintsOf(spec), service && constraintsOf(service.spec)];
   if (fits(old) || sameData(present, old)) return spec;
   const keepsPresent = present !== undefined && fits(present);
-  const kept = keepsPresent ? present : old.filter((one) => fits([one]));
+  const constraintList = keepsPresent ? present : old.filter((one) => fits([one]));
   const how = keepsPresent
     ? 'keeps its placement constraints'
-    : `is restored without the constraint ${old.filter((one) => !kept.includes(one)).join(', ')}`;
+    : `is restored without the constraint ${old.filter((one) => !constraintList.includes(one)).join(', ')}`;
   warnings.push(`${spec.Name} ${how}, because its data has moved`);
-  const Constraints = kept.length > 0 ? kept : undefined;
+  const Constraints = constraintList.length > 0 ? constraintList : undefined;
   const Placement = compact({ ...spec.TaskTemplate.Placement, Constraints });
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement } };
 }
@@ -77,7 +81,7 @@ const recordedDirectories = (view: View, name: string): readonly ListedDirectory
  * Adds the label that lists tracked directories to a spec of natswarm 0.1, which lacks it.
  * Without the label, restoring such a directory would not stop the service's tasks.
  */
-export function stillTracked(view: View, spec: ServiceSpec): ServiceSpec {
+export function withTrackedDirectories(view: View, spec: ServiceSpec): ServiceSpec {
   if (Object.hasOwn(spec.Labels, directoriesLabel)) return spec;
   const present = view.serviceByName(spec.Name);
   const entries = mountsOf({ spec })

@@ -9,19 +9,19 @@ import { isExcused } from '../../../releases/excuses.ts';
 import { planExpiry } from '../../../releases/expiry.ts';
 import { historyOf, unfinishedOf } from '../../../releases/history.ts';
 import {
-  clockOf,
-  ended,
+  deadlineOf,
+  endRelease,
   inStates,
   noContent,
   releaseTimeMs,
-  timed,
+  trackStability,
   watchRelease,
 } from '../../../releases/plan-release.ts';
 import { Restore } from './restore.ts';
 import { isProgressing, serviceStandings } from '../../../releases/standing.ts';
 import { type Change, patchOf } from '../../../store/changes.ts';
 import type { Context, View } from '../../../store/view.ts';
-import { removeOf } from '../dependency.ts';
+import { removeCommandFor } from '../dependency.ts';
 import { networkRemove } from '../network.ts';
 
 /**
@@ -31,9 +31,9 @@ import { networkRemove } from '../network.ts';
 export function planStack(view: View, stack: string, ctx: Context): Plan {
   const release = unfinishedOf(view, stack);
   if (release === undefined) return planExpiry(view, stack, ctx.now);
-  const { deadline, changes } = clockOf(view, release, ctx.now);
+  const { deadline, changes } = deadlineOf(view, release, ctx.now);
   const step = stepOf(view, { ...release, deadline }, ctx);
-  return { changes: [...changes, ...step], wakeAt: ctx.now + releaseTimeMs.look };
+  return { changes: [...changes, ...step], wakeAt: ctx.now + releaseTimeMs.poll };
 }
 
 function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
@@ -42,7 +42,7 @@ function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
   if (undone) return watchUndo(view, release, ctx);
   // somebody has removed the stack, and a rollback must not bring it back
   if (!content.services.some(({ id }) => view.service(id)))
-    return [ended(release, 'cancelled', ctx.now)];
+    return [endRelease(release, 'cancelled', ctx.now)];
   if (outcome === 'running') return watchRelease(view, release, ctx.now);
   // The release has failed. The rollback waits, so that clients can read the logs of the failed tasks before it replaces them.
   return ctx.now < deadline || release.fetch
@@ -73,7 +73,12 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   );
   // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
-  const { changes, hasRun, hasFailed } = timed(release, awaited.length === 0, isStuck, ctx.now);
+  const { changes, hasRun, hasFailed } = trackStability(
+    release,
+    awaited.length === 0,
+    isStuck,
+    ctx.now,
+  );
   if (!hasRun && !hasFailed && ctx.now < deadline) return changes;
   // The created objects are removed last, because the failed tasks used these networks and files until they were replaced.
   const draft = new Draft(view, ctx);
@@ -88,7 +93,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   return [
     ...draft.changes,
     noted,
-    ended(release, errors.length > 0 ? 'failed' : 'rolled-back', ctx.now),
+    endRelease(release, errors.length > 0 ? 'failed' : 'rolled-back', ctx.now),
   ];
 }
 
@@ -115,7 +120,7 @@ function removeCreated(draft: Draft, created: ReleaseWork['created']) {
     }
     const run = (): void => {
       if (kind === 'network') draft.run(networkRemove, { id: own });
-      else draft.run(removeOf(kind), { id: newestOf(draft.view, kind, name)?.id });
+      else draft.run(removeCommandFor(kind), { id: newestOf(draft.view, kind, name)?.id });
       steps.push(`${name}: removed`);
     };
     return { name, run };

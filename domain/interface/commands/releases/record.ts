@@ -9,13 +9,13 @@ import {
   fetchingOf,
   historyOf,
   isGood,
-  listedOf,
+  numberedReleasesOf,
   ranWell,
-  trimmed,
+  trimHistory,
   unfinishedOf,
 } from '../../../releases/history.ts';
 import { failureOf } from '../../../releases/plan-release.ts';
-import { driftsKept, hasRecovered, markOf, reviewMs } from '../../../releases/review.ts';
+import { driftsRetained, hasRecovered, loopMarkOf, reviewMs } from '../../../releases/review.ts';
 import { brokenServices, ranForMs } from '../../../releases/standing.ts';
 
 /**
@@ -27,12 +27,14 @@ export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
 export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
   const { number: last = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
-  const number = own.isRepeat ? last : (listedOf(draft.view, stack).at(-1)?.number ?? 0) + 1;
+  const number = own.isRepeat
+    ? last
+    : (numberedReleasesOf(draft.view, stack).at(-1)?.number ?? 0) + 1;
   if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
   const id = draft.ctx.newId();
   const first = { id, stack, number, outcome: 'running' } as const;
   draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
-  draft.apply(...trimmed(draft.view, stack));
+  draft.apply(...trimHistory(draft.view, stack));
   return draft.view.get('release', id) as Release;
 }
 
@@ -80,7 +82,7 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
   const isSame = !hasDrifted(current.content, present);
-  const loop = isSame ? markOf(view, current, ctx.now, true) : current.loop;
+  const loop = isSame ? loopMarkOf(view, current, ctx.now, true) : current.loop;
   if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
   const isWell =
     (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release &&
@@ -88,7 +90,7 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   if (isWell && isSame && isGood(current) && !loop) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
   const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
-  return well.slice(-driftsKept).flatMap((content) => {
+  return well.slice(-driftsRetained).flatMap((content) => {
     if (mayBeMix && isLeftover(view, current, content)) return [];
     // a service that has rolled itself back has a version that the history has already
     const last = historyOf(view, stack).findLast(isGood);

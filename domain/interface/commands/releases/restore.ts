@@ -1,6 +1,6 @@
 import { networkCreate } from '../network.ts';
-import { renewOf } from '../new-version.ts';
-import { recreated, restoredTo, serviceRemove } from '../service.ts';
+import { renewCommandFor } from '../new-version.ts';
+import { recreateService, restoreServiceSpec, serviceRemove } from '../service.ts';
 import { daemonFault, type Fault } from '../../../common/errors.ts';
 import type { Dependency } from '../../../model/dependency.ts';
 import type { Service } from '../../../model/objects.ts';
@@ -16,7 +16,7 @@ import type { View } from '../../../store/view.ts';
 import { comparable, newestOf, servicesOf, versionOf } from '../../../releases/content.ts';
 import { Interim } from '../../../releases/interim.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
-import { nearData, stillTracked } from './near-data.ts';
+import { withReachableData, withTrackedDirectories } from './near-data.ts';
 
 /**
  * Returns the secret or config version to use for a recorded one, or undefined if it is gone.
@@ -92,8 +92,8 @@ export class Restore {
 
   #file(file: FileVersion): void {
     const [draft, { kind, name }] = [this.#draft, file];
-    const isKept = this.#interim.keptFiles.some(({ id }) => id === file.id);
-    const found = isKept ? newestOf(draft.view, kind, name) : successorOf(draft.view, file);
+    const isPreserved = this.#interim.keptFiles.some(({ id }) => id === file.id);
+    const found = isPreserved ? newestOf(draft.view, kind, name) : successorOf(draft.view, file);
     if (found === undefined) return;
     this.#ids.set(file.id, found.id);
     if (found.id !== file.id && kind === 'secret')
@@ -108,7 +108,7 @@ export class Restore {
       keep: true,
       deploy: true,
     };
-    draft.run(renewOf(kind), body);
+    draft.run(renewCommandFor(kind), body);
     this.steps.push(`${name}: restored`);
   }
 
@@ -131,16 +131,16 @@ export class Restore {
         'NotFound',
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
-    const tracked = stillTracked(view, this.#withPresentIds(old));
+    const tracked = withTrackedDirectories(view, this.#withPresentIds(old));
     const found = present ? withQuorumOf(present.spec, tracked) : tracked;
-    const placed = current ? nearData(this.#draft, present?.id ?? id, found) : found;
+    const placed = current ? withReachableData(this.#draft, present?.id ?? id, found) : found;
     const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
     const spec = present
       ? this.#interim.merged(withScale(placed, present, deployed === old ? undefined : deployed))
       : placed;
     if (present && sameData(comparable(spec), comparable(present.spec))) return;
     this.#draft.apply(
-      present ? restoredTo(view, ctx, present, spec) : recreated(view, ctx, id, spec),
+      present ? restoreServiceSpec(view, ctx, present, spec) : recreateService(view, ctx, id, spec),
     );
     this.steps.push(`${spec.Name}: restored`);
   }

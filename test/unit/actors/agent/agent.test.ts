@@ -2,8 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import { EngineError } from '../../../../actors/agent/ports/executor.ts';
 import type { NodeVolumes } from '../../../../actors/agent/ports/volumes.ts';
 import { ask } from '../../../../actors/mailboxes.ts';
-import { feedAnswerFrom } from '../../../../bus/feed-bodies.ts';
-import type { LogAsk } from '../../../../bus/log-bodies.ts';
+import { feedResponseFrom } from '../../../../bus/feed-bodies.ts';
+import type { LogRequest } from '../../../../bus/log-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
 import { crash } from '../../../support/crash.ts';
@@ -404,14 +404,14 @@ test('the work of a change does not grow with the tasks that do not change', asy
 });
 
 describe('logs', () => {
-  const open: LogAsk = { ask: 'open', stream: 's1', taskId: 't1', options: allLines };
-  const next: LogAsk = { ask: 'next', stream: 's1', seq: 1, bytes: 1_000, holdMs: 0 };
+  const open: LogRequest = { ask: 'open', stream: 's1', taskId: 't1', options: allLines };
+  const next: LogRequest = { ask: 'next', stream: 's1', seq: 1, bytes: 1_000, holdMs: 0 };
   type Harness = ReturnType<typeof buildAgent>;
   /** From the node itself, and from another one. */
   const askers = (h: Harness) =>
     [h.registry, new Registry()].map(
       (registry) =>
-        (body: LogAsk): Promise<unknown> =>
+        (body: LogRequest): Promise<unknown> =>
           settleOn(h.clock, ask({ ...h, registry }, 'agent/n1/logs', 'logs', body, 1_000)),
     );
 
@@ -423,7 +423,7 @@ describe('logs', () => {
     for (const asking of askers(h)) {
       expect(await asking(open)).toMatchObject({ ok: true });
       await h.go(1);
-      const answer = feedAnswerFrom(await asking(next));
+      const answer = feedResponseFrom(await asking(next));
       expect(answer?.ok && Buffer.from(answer.frames).toString('latin1').slice(8)).toBe('t1\n');
     }
     await h.stop();

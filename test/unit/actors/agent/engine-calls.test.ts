@@ -32,11 +32,11 @@ test('calls share a signal until one is left before its end, which nobody hears 
   begin();
   ends[0]?.('first');
   await settle();
-  calls.leave();
+  calls.abandon();
   begin();
   expect(signals[1]).toBe(signals[0]);
   expect(signals[1]?.aborted).toBe(false);
-  calls.leave();
+  calls.abandon();
   expect(signals[1]?.aborted).toBe(true);
   begin();
   expect(signals[2]?.aborted).toBe(false);
@@ -49,7 +49,7 @@ test('calls share a signal until one is left before its end, which nobody hears 
 test('the end of a call that was cut is heard', async () => {
   const { calls, begin, ends, heard, signals } = harness();
   begin();
-  calls.cut();
+  calls.interrupt();
   expect(signals[0]?.aborted).toBe(true);
   ends[0]?.('cut');
   await settle();
@@ -59,11 +59,11 @@ test('the end of a call that was cut is heard', async () => {
 test('the end of the scope aborts the call that is under way and each one after it', () => {
   const { scope, calls, begin, signals } = harness();
   begin();
-  calls.cut();
+  calls.interrupt();
   begin();
   scope.abort();
   expect(signals[1]?.aborted).toBe(true);
-  calls.leave();
+  calls.abandon();
   begin();
   expect(signals[2]?.aborted).toBe(true);
   expect(signals).toHaveLength(3);

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
 import { logHandler } from '../../../../actors/agent/log-handler.ts';
 import { EngineError } from '../../../../actors/agent/ports/executor.ts';
-import type { FeedAnswer } from '../../../../bus/feed-bodies.ts';
-import type { LogAsk } from '../../../../bus/log-bodies.ts';
+import type { FeedResponse } from '../../../../bus/feed-bodies.ts';
+import type { LogRequest } from '../../../../bus/log-bodies.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import { chunksIn } from '../../../../domain/monitoring/logs/frames.ts';
 import { Registry } from '../../../../supervisors/registry.ts';
@@ -32,7 +32,7 @@ function build() {
   /** All answers so far, each in one word or two. */
   const ask = (body: unknown): string[] => {
     const answers: string[] = [];
-    handler.answer(body, (answer) => answers.push(said(answer)));
+    handler.handle(body, (answer) => answers.push(said(answer)));
     return answers;
   };
   const go = async (ms: number): Promise<void> => {
@@ -43,20 +43,20 @@ function build() {
   return { clock, engine, registry, end, handler, ask, go };
 }
 
-function said(answer: FeedAnswer): string {
+function said(answer: FeedResponse): string {
   if (!answer.ok) return answer.error.reason ?? answer.error.code;
   const lines = (chunksIn(answer.frames) ?? []).map(({ data }) =>
     Buffer.from(data).toString().trim(),
   );
   return `${lines.join()}${answer.end ? ' end' : ''}`;
 }
-const open = (stream: string, taskId: string, more: object = {}): LogAsk => ({
+const open = (stream: string, taskId: string, more: object = {}): LogRequest => ({
   ask: 'open',
   stream,
   taskId,
   options: { ...options, ...more },
 });
-const next = (stream: string, seq: number, bytes = 1_000, holdMs = 2_000): LogAsk => ({
+const next = (stream: string, seq: number, bytes = 1_000, holdMs = 2_000): LogRequest => ({
   ask: 'next',
   stream,
   seq,
@@ -174,7 +174,7 @@ test('the engine is read as far as one answer goes, then at the pace of the ques
   ask(open('s', 't1'));
   await go(0);
   const first = engine.taken;
-  expect(first * line.length).toBeLessThan(limits.logAnswerBytesMax + line.length);
+  expect(first * line.length).toBeLessThan(limits.logResponseBytesMax + line.length);
   await go(20_000);
   expect(engine.taken).toBe(first);
   let got = 0;

@@ -144,7 +144,7 @@ test('a hello names so many specs and no more', () => {
     ...buildTask(`t${i}`),
     specVersion: i,
   }));
-  for (const task of tasks) templates.take(templateOf(task), 1);
+  for (const task of tasks) templates.add(templateOf(task), 1);
   const keysOf = (count: number) => templates.keysOf(tasks.slice(0, count), 1).length;
   const max = limits.helloTemplatesMax;
   expect([max - 1, max, max + 5].map(keysOf)).toEqual([max - 1, max, max]);

@@ -32,7 +32,7 @@ beforeEach(() => {
   steps = {};
   const imagePull = (): ImagePull => ({
     refresh: async () => false,
-    isHere: async () => false,
+    isPresent: async () => false,
     fetch: async () => 'denied',
     bytes: () => 7,
     ...steps,
@@ -51,7 +51,7 @@ async function ask(fields: object = {}): Promise<unknown> {
     ...fields,
   };
   let response: unknown;
-  await prefetcher.answer({ body, reply: (sent) => void (response = sent) });
+  await prefetcher.handle({ body, reply: (sent) => void (response = sent) });
   return fetchReportFrom(response) ?? response;
 }
 
@@ -59,9 +59,9 @@ const isHere = async (): Promise<boolean> => true;
 
 test.each<[string, Partial<ImagePull>, object, object]>([
   ['nobody has the image', {}, {}, { state: 'failed', error: 'denied' }],
-  ['the image is cached', { isHere }, {}, { state: 'here' }],
+  ['the image is cached', { isPresent: isHere }, {}, { state: 'here' }],
   ['another node has the image', {}, { sources: [source] }, { state: 'here' }],
-  ['only another build has the name', { isHere }, { pins: [pin] }, { state: 'failed' }],
+  ['only another build has the name', { isPresent: isHere }, { pins: [pin] }, { state: 'failed' }],
   [
     'the engine is away',
     { fetch: () => Promise.reject(new EngineError('away', true)) },
@@ -87,7 +87,7 @@ test('transfers are bounded, and end when no leader asks about them', async () =
   expect(pulls).toHaveLength(limits.imagePushesMax);
   await settleOn(clock, pause(clock, 121_000, scope));
   expect(pulls.filter((own) => !own.aborted)).toEqual([]);
-  steps = { isHere };
+  steps = { isPresent: isHere };
   expect(await settleOn(clock, ask({ releaseId: 'r2' }))).toEqual({ state: 'here' });
 });
 

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { StorageHandler } from '../../../../actors/agent/storage-handler.ts';
 import {
-  askStorage,
+  requestStorage,
   inventoriesOf,
   locatePaths,
   observeCopies,
@@ -38,7 +38,7 @@ function build() {
       job: { do: 'remove' },
       ...fields,
     };
-    const answered = handler.answer({ body, reply: (given) => (answer = given) });
+    const answered = handler.handle({ body, reply: (given) => (answer = given) });
     await new Promise(setImmediate);
     clock.advance(500);
     await answered;
@@ -113,7 +113,7 @@ test.each([
   ['usage', { images: Number.NaN, buildCache: 0, logs: 0, volumes: 0 }],
   ['usage', { images: 0, buildCache: 0, logs: '@everyone', volumes: 0 }],
 ] as const)('the report of %s %j is refused', async (ask, body) => {
-  await expect(askStorage({ request: async () => body }, 'n1', { ask })).rejects.toThrow(
+  await expect(requestStorage({ request: async () => body }, 'n1', { ask })).rejects.toThrow(
     'malformed',
   );
 });
@@ -129,7 +129,9 @@ test.each([-1, 9e15, 'today'])(
       key: 'k',
       job: { do: 'inspect' },
     } as const;
-    await expect(askStorage({ request: async () => body }, 'n1', ask)).rejects.toThrow('malformed');
+    await expect(requestStorage({ request: async () => body }, 'n1', ask)).rejects.toThrow(
+      'malformed',
+    );
   },
 );
 

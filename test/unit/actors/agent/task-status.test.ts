@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { EngineError, type FoundContainer } from '../../../../actors/agent/ports/executor.ts';
 import {
-  afterFind,
+  nextStepFor,
   EarlyExit,
   endStatus,
   isRetryable,
@@ -31,10 +31,10 @@ describe('where a task goes on', () => {
     ['running', ['gone', 'gone', 'running', 'ended']],
   ];
   test.each(rows)('from %s', (state, steps) => {
-    expect(kinds.map((kind) => afterFind(found[kind], state, false))).toEqual(steps);
+    expect(kinds.map((kind) => nextStepFor(found[kind], state, false))).toEqual(steps);
   });
   test.each(rows)('from %s, to be stopped', (state) => {
-    const steps = kinds.map((kind) => afterFind(found[kind], state, true));
+    const steps = kinds.map((kind) => nextStepFor(found[kind], state, true));
     expect(steps).toEqual(['ended', 'ended', 'stopping', 'ended']);
   });
 });

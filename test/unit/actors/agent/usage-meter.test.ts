@@ -24,7 +24,7 @@ function aNode(ids = ['t1']) {
   const tasks = () => engine.ids.map((id) => buildTask(id));
   const meter = new UsageMeter({ clock, usage, tasks, scope: end.signal });
   const handler = new ProbeHandler(() => Promise.reject(new Error('no probe')), undefined, meter);
-  hub.connect().subscribe(subjects.node('n1', 'probe'), (message) => void handler.answer(message));
+  hub.connect().subscribe(subjects.node('n1', 'probe'), (message) => void handler.handle(message));
   const bus = hub.connect();
   const ask = (node = 'n1') => settleOn(clock, usageOn(bus, node));
   const wait = (ms: number) => settleOn(clock, pauseOn(clock, ms));
@@ -106,10 +106,10 @@ test.each([
 
 test('a silent node’s usage is unknown, and a long response is cut', async () => {
   const { hub, ask } = aNode();
-  const length = limits.taskUsagesAnsweredMax + 1;
+  const length = limits.taskUsagesPerResponseMax + 1;
   const tasks = Array.from({ length }, (_, i) => ({ id: `t${i}`, ...used }));
   hub.connect().subscribe(subjects.node('silent', 'probe'), () => undefined);
   hub.connect().subscribe(subjects.node('wordy', 'probe'), ({ reply }) => reply?.({ tasks }));
   expect(await ask('silent')).toBeUndefined();
-  expect((await ask('wordy'))?.size).toBe(limits.taskUsagesAnsweredMax);
+  expect((await ask('wordy'))?.size).toBe(limits.taskUsagesPerResponseMax);
 });

@@ -71,10 +71,10 @@ test('an external CA that cannot be asked is one that does not answer', async ()
   const { ca } = duty();
   const command = {
     decide: (_view: unknown, ctx: CommandContext) => {
-      const answers = ctx.ca?.externalAnswers('root', ['https://ca']);
+      const answers = ctx.ca?.externalResponds('root', ['https://ca']);
       return { changes: [], result: answers };
     },
   } as unknown as Command;
   const known = await ca.inquire(command, {}, {} as CommandContext);
-  expect(known?.externalAnswers('root', ['https://ca'])).toBe(false);
+  expect(known?.externalResponds('root', ['https://ca'])).toBe(false);
 });

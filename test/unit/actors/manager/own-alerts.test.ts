@@ -19,7 +19,7 @@ test('a lost quorum is reported after an error, and while the disk cannot be rea
       if (++looks === 1) throw new Error('a defect');
       return false;
     },
-    ownFigures: () => Promise.reject(new Error('EIO')),
+    ownMetrics: () => Promise.reject(new Error('EIO')),
     async sendAlert(_, message) {
       titles.push(...message.alerts.map(({ title }) => title));
       return {};

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { schedulerOf } from '../../../../actors/manager/leader/reconcile/scheduler.ts';
 import { VolumeReconciler } from '../../../../actors/manager/leader/reconcile/volumes.ts';
-import type { VolumeAsk, VolumeControllers } from '../../../../actors/manager/ports.ts';
+import type { VolumeRequest, VolumeControllers } from '../../../../actors/manager/ports.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { VolumeSpec } from '../../../../domain/model/volume.ts';
@@ -21,7 +21,7 @@ const specOf = (Name: string, driver = 'csi'): VolumeSpec => ({
 });
 
 /** A leader with volumes whose plugin does as `run` says, and node n1, which has the plugin. */
-function build(run: (step: string, ask: VolumeAsk) => Promise<object>) {
+function build(run: (step: string, ask: VolumeRequest) => Promise<object>) {
   const clock = new VirtualClock();
   const hub = new MemoryHub(clock);
   const csi = [{ PluginName: 'csi:latest', NodeID: 'csi-n1' }];

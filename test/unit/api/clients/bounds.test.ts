@@ -10,13 +10,13 @@ function send(ratePerS: number, seconds: number, open = 0) {
   const cutOff: string[] = [];
   const bounds = new ClientBounds({
     now: () => now,
-    openOf: () => open,
+    openRequestsOf: () => open,
     cutOff: (client) => cutOff.push(client),
   });
   let refused = 0;
   for (let n = 0; n < ratePerS * seconds && cutOff.length === 0; n++) {
     now = (n / ratePerS) * 1_000;
-    if (bounds.judge('c', 100) !== true) refused += 1;
+    if (bounds.admit('c', 100) !== true) refused += 1;
   }
   return { refused, cutOff, atMs: now, bounds };
 }
@@ -41,11 +41,11 @@ test('one that is a little over is refused, with the reason', () => {
   const { refused, cutOff, bounds } = send(perS + limits.clientRefusalsPerS / 2, 600);
   expect(refused).toBeGreaterThan(0);
   expect(cutOff).toEqual([]);
-  expect(bounds.judge('c', limits.clientBytesBurst + 1)).toMatchObject({
+  expect(bounds.admit('c', limits.clientBytesBurst + 1)).toMatchObject({
     code: 'ResourceExhausted',
     message: expect.stringContaining(`more than ${perS} messages`),
   });
-  expect(bounds.judge('other', 100)).toBe(true);
+  expect(bounds.admit('other', 100)).toBe(true);
 });
 
 test('one that goes on far over its bound is cut off within seconds, once', () => {
@@ -53,8 +53,8 @@ test('one that goes on far over its bound is cut off within seconds, once', () =
   expect(cutOff).toEqual(['c']);
   expect(refused).toBeGreaterThan(clientRefusalsBurst);
   expect(atMs).toBeLessThan(5_000);
-  expect(bounds.judge('c', 1)).toBe(false);
+  expect(bounds.admit('c', 1)).toBe(false);
   expect(cutOff).toEqual(['c']);
   bounds.forget('c');
-  expect(bounds.judge('c', 1)).toBe(true);
+  expect(bounds.admit('c', 1)).toBe(true);
 });

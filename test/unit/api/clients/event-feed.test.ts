@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { EventFeed, toldEvent } from '../../../../api/clients/event-feed.ts';
+import { EventFeed, toClientEvent } from '../../../../api/clients/event-feed.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
 import { aCluster, aService } from '../../../support/api.ts';
@@ -38,24 +38,24 @@ test('who was away is told what is remembered, page by page, and whether it is a
       before: undefined,
       after: { spec: { Name: id } },
     }) as unknown as Applied;
-  for (let index = 101; index <= 100 + limits.clientEventsAnswered; index++)
+  for (let index = 101; index <= 100 + limits.clientEventsPerResponse; index++)
     feed.take([change('a'), change('b')], index, 0);
-  expect(feed.knows({ after: 99 })).toBe(false);
-  expect(feed.knows({ after: 100 })).toBe(true);
+  expect(feed.hasEventsAfter({ after: 99 })).toBe(false);
+  expect(feed.hasEventsAfter({ after: 100 })).toBe(true);
   const first = feed.after({ after: 100 }, all);
   expect(first.isMore).toBe(true);
-  expect(first.events).toHaveLength(limits.clientEventsAnswered);
+  expect(first.events).toHaveLength(limits.clientEventsPerResponse);
   const second = feed.after(first.next, all);
   expect(second.isMore).toBe(false);
-  const ids = [...first.events, ...second.events].map((event) => toldEvent(event).id);
-  expect(new Set(ids).size).toBe(2 * limits.clientEventsAnswered);
+  const ids = [...first.events, ...second.events].map((event) => toClientEvent(event).id);
+  expect(new Set(ids).size).toBe(2 * limits.clientEventsPerResponse);
   expect(feed.after({ after: 101, part: 0 }, all).events[0]).toMatchObject({ index: 101, part: 1 });
   expect(feed.after(second.next, all).events).toEqual([]);
 
-  for (let index = 5_000; index < 5_000 + 2 * limits.clientEventsKept; index++)
+  for (let index = 5_000; index < 5_000 + 2 * limits.clientEventsRetained; index++)
     feed.take([change('c')], index, 0);
-  expect(feed.knows({ after: 1_000 })).toBe(false);
-  const last = 5_000 + 2 * limits.clientEventsKept - 1;
+  expect(feed.hasEventsAfter({ after: 1_000 })).toBe(false);
+  const last = 5_000 + 2 * limits.clientEventsRetained - 1;
   expect(feed.after({ after: last - 1 }, all).events).toHaveLength(1);
 });
 

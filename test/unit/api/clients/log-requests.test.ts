@@ -102,7 +102,7 @@ class Cluster {
       this.sent.set(subject, result);
     const options = { bus, publish, clock, api, nodeId: id, manager: { view } };
     const requests = new LogRequests(options as unknown as ClientFrontOptions);
-    const answer = (message: BusMessage): void => void requests.answerManager(message);
+    const answer = (message: BusMessage): void => void requests.handleForwarded(message);
     this.unsubscribe.set(id, bus.subscribe(subjects.manager(id, 'logs'), answer));
     return requests;
   }
@@ -119,7 +119,7 @@ class Cluster {
     let count = 0;
     const log = new JobLog(async (from) => {
       const manager = this.#managers[count++ % managerIds.length] as LogRequests;
-      const answer = await this.run(manager.answer({ id: serviceId, ...from }, this.inbox));
+      const answer = await this.run(manager.handle({ id: serviceId, ...from }, this.inbox));
       const page = answer === 'sent' ? this.sent.get(this.inbox ?? '')! : answer;
       if (count === 1) afterFirstPage?.(page.marks ?? {});
       return page;

@@ -1,5 +1,5 @@
 // Every right with every operation on every kind of object, as a client's requests come from the bus. What is allowed is said here once
-// more, in other words than in domain/interface/clients/rights.ts.
+// more, in other words than in domain/interface/clients/permissions.ts.
 
 import { describe, expect, test } from '@jest/globals';
 import { Discovery } from '../../../../api/clients/discovery.ts';
@@ -64,7 +64,7 @@ const api = {
     },
     local: () => ({ nodeId: 'n', manager: true, state: 'active' }),
     leaderId: () => 'n',
-    imagesMeant: () => Promise.resolve({ images: [], silent: [] }),
+    resolveLocalImages: () => Promise.resolve({ images: [], silent: [] }),
     watch: () => () => undefined,
   },
   engine: { json: () => Promise.resolve([]), send: () => Promise.resolve({}) },
@@ -104,7 +104,7 @@ const requests = new ClientRequests(
 
 const answerTo = (client: string, operation: string, body: object): Promise<unknown> =>
   new Promise((reply) => {
-    requests.answer({ subject: subjects.client(client, operation), body, reply });
+    requests.handle({ subject: subjects.client(client, operation), body, reply });
   });
 
 const looks = new Set(['list', 'get']);

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { LogReading } from '../../../../actors/manager/remote/task-logs.ts';
-import { readLogPage, stampBehind } from '../../../../api/clients/service-logs.ts';
+import { readLogPage, stampAfter } from '../../../../api/clients/service-logs.ts';
 import { cursorLimits, LogCursors } from '../../../../api/logs/cursors.ts';
 import { Fault } from '../../../../domain/common/errors.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -11,10 +11,10 @@ import { VirtualClock } from '../../../../simulation/virtual-clock.ts';
 const time = (n: number): string => `2026-12-24T18:00:00.${String(n).padStart(9, '0')}Z`;
 
 test('the moment behind a time', () => {
-  expect(stampBehind('2026-12-24T18:00:00.012345678Z')).toBe('1798135200.012345679');
-  expect(stampBehind('2026-12-24T18:00:00.999999999Z')).toBe('1798135201.000000000');
-  expect(stampBehind('2026-12-24T18:00:00Z')).toBe('1798135200.000000001');
-  expect(() => stampBehind('now')).toThrow('invalid time now');
+  expect(stampAfter('2026-12-24T18:00:00.012345678Z')).toBe('1798135200.012345679');
+  expect(stampAfter('2026-12-24T18:00:00.999999999Z')).toBe('1798135201.000000000');
+  expect(stampAfter('2026-12-24T18:00:00Z')).toBe('1798135200.000000001');
+  expect(() => stampAfter('now')).toThrow('invalid time now');
 });
 
 /** An engine with the lines of some tasks, by their times. */

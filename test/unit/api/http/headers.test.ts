@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
-import { answerHeaders, hasOneLength, requestHeaders } from '../../../../api/http/headers.ts';
+import { responseHeaders, hasOneLength, requestHeaders } from '../../../../api/http/headers.ts';
 
 function message(method: string, ...raw: string[]): IncomingMessage {
   const out = new IncomingMessage(new Socket());
@@ -57,5 +57,5 @@ test('answers keep their headers as they are written, each one', () => {
     'Connection',
     'close',
   );
-  expect(answerHeaders(answer)).toEqual(['Api-Version', '1.51', 'Set-X', 'a', 'Set-X', 'b']);
+  expect(responseHeaders(answer)).toEqual(['Api-Version', '1.51', 'Set-X', 'a', 'Set-X', 'b']);
 });

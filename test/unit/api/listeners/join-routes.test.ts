@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { IncomingMessage } from 'node:http';
 import type { JoinHandler } from '../../../../actors/node/manager/ports.ts';
-import { answerJoin } from '../../../../api/listeners/join-routes.ts';
+import { routeJoinRequest } from '../../../../api/listeners/join-routes.ts';
 
 const socket = { remoteAddress: '192.0.2.1', getPeerCertificate: () => ({}) };
 const handler = {
@@ -11,7 +11,7 @@ const handler = {
 const send = async (route: string, body?: unknown): Promise<unknown> => {
   const [method, url] = route.split(' ');
   const req = { method, url, socket } as unknown as IncomingMessage;
-  return answerJoin(handler, req, () => Promise.resolve(body));
+  return routeJoinRequest(handler, req, () => Promise.resolve(body));
 };
 
 test('a field that an older node omits is empty', async () => {

@@ -30,7 +30,7 @@ const swarm = new FakeSwarm({
 const shown = (more: Partial<GaugeInput> = {}): GaugeInput => ({
   local: swarm.local(),
   version: '1.2.3',
-  figures: {
+  nodeMetrics: {
     disk: { free: 5, size: 10 },
     certificates: { endsAt: 1_500, renewBy: 1_400, rootEndsAt: 2_500 },
     leaderChanges: 3,
@@ -42,7 +42,7 @@ const shown = (more: Partial<GaugeInput> = {}): GaugeInput => ({
   ...more,
 });
 const linesOf = async (of: GaugeInput): Promise<readonly string[]> =>
-  (await new Metrics(stopwatches).answer(of, false)).text
+  (await new Metrics(stopwatches).render(of, false)).text
     .split('\n')
     .filter((line) => !line.startsWith('#'));
 
@@ -75,7 +75,7 @@ test('a manager without a leader, a worker, and a node without a swarm show what
   const { state: _, ...headless } = shown({ manager: { hasLeader: false, isLeader: false } });
   expect(await linesOf(headless)).toContain('natswarm_leader_known 0');
   const { manager: __, ...worker } = headless;
-  const lines = await linesOf({ ...worker, figures: {} });
+  const lines = await linesOf({ ...worker, nodeMetrics: {} });
   expect(lines.some((line) => line.startsWith('swarm_manager_'))).toBe(false);
   expect(lines).toContain('natswarm_node_active 1');
 });
@@ -88,7 +88,7 @@ test('durations count from the first answer on, of what fails, too', async () =>
     stopwatches.append.time(clock, () => Promise.reject(new Error('x'))),
   ).rejects.toThrow('x');
   await stopwatches.plan.time(clock, () => Promise.resolve(), 'services');
-  const { text, type } = await metrics.answer(shown(), true);
+  const { text, type } = await metrics.render(shown(), true);
   expect(type).toMatch(/^application\/openmetrics-text/);
   expect(text).toContain('swarm_raft_transaction_latency_seconds_count 2');
   expect(text).toContain('natswarm_plan_seconds_count{reconciler="services"} 1');
@@ -106,8 +106,8 @@ test('dispatched jobs appear in no label, and queued or failed ones raise no met
 });
 
 test('a node has usage series only for the services that it has measured', async () => {
-  const usageIn = async (figures: GaugeInput['figures']): Promise<readonly string[]> =>
-    (await linesOf(shown({ figures }))).filter((line) =>
+  const usageIn = async (figures: GaugeInput['nodeMetrics']): Promise<readonly string[]> =>
+    (await linesOf(shown({ nodeMetrics: figures }))).filter((line) =>
       /_cores|_memory_bytes\{|_measured/.test(line),
     );
   const sum = { name: 'web', stack: 'a"}\nb', tasks: 2, used: { cpu: 0.5, memory: 100 } };

@@ -1,5 +1,9 @@
 import { expect, test } from '@jest/globals';
-import { mayBeTasks, taskInSlot, taskOfContainer } from '../../../../api/proxy/task-containers.ts';
+import {
+  mayReferToTask,
+  taskInSlot,
+  taskOfContainer,
+} from '../../../../api/proxy/task-containers.ts';
 import { containerName, type Task } from '../../../../domain/model/objects.ts';
 import { patchOf } from '../../../../domain/store/changes.ts';
 import { clusterOf, replicas, type World } from '../../domain/orchestration/planners/world.ts';
@@ -41,7 +45,7 @@ test('a task is found by its name in logs, which has only the start of its ID', 
   world.apply([{ op: 'put', kind: 'task', object: { ...task, id: long } }]);
   const label = `web.${slot}.${long.slice(0, 12)}`;
   for (const word of [label, `${label}@h1.example.org`]) {
-    expect(mayBeTasks(`/containers/${word}/json`)).toBe(true);
+    expect(mayReferToTask(`/containers/${word}/json`)).toBe(true);
     expect(taskOfContainer(world.store, word)?.id).toBe(long);
   }
   expect(taskOfContainer(world.store, label.replace(`.${slot}.`, '.9.'))).toBeUndefined();
@@ -55,5 +59,5 @@ test("a node that reports the ID of another node's container cannot supply its l
 
 test('of the requests with a container ID, only those for logs may go to another node', () => {
   const paths = ['/logs', '/json', '/kill', ''].map((end) => `/containers/${containerId}${end}`);
-  expect(paths.map(mayBeTasks)).toEqual([true, false, false, false]);
+  expect(paths.map(mayReferToTask)).toEqual([true, false, false, false]);
 });

@@ -30,7 +30,7 @@ beforeEach(() => {
     clock,
     wallNow: () => wall + clock.now(),
     newStream: () => `s${++streams}`,
-    figures: () => Promise.resolve({}),
+    nodeMetrics: () => Promise.resolve({}),
     log: () => undefined,
     closing: closing.signal,
   });

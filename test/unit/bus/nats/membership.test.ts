@@ -33,7 +33,7 @@ const well: ClusterHealth = {
   streamReplicas: [peer('a'), peer('c')],
   isMigrating: false,
   copies: [copy('a'), copy('b'), copy('c')],
-  answered: ['a', 'b', 'c'],
+  responded: ['a', 'b', 'c'],
 };
 
 test('all is well', () => {

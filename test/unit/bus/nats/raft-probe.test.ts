@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import {
-  decodeVoteAnswer,
+  decodeVoteResponse,
   encodeVoteRequest,
   nextStep,
   type Poke,
-  type VoteAnswer,
+  type VoteResponse,
 } from '../../../../bus/nats/raft-probe.ts';
 
 const answerOf = (term: bigint, peer: string, flags: number): Buffer => {
@@ -32,7 +32,7 @@ test.each([
   ['too long', Buffer.concat([answerOf(7n, 'TLQMYFR4', 0), Buffer.alloc(1)]), undefined],
   ['empty', Buffer.alloc(0), undefined],
 ])('reads %s', (_, data, expected) => {
-  expect(decodeVoteAnswer(data)).toEqual(expected);
+  expect(decodeVoteResponse(data)).toEqual(expected);
 });
 
 describe('what to do about a stalled group', () => {
@@ -42,9 +42,9 @@ describe('what to do about a stalled group', () => {
   const step = (
     now: number,
     last?: Poke,
-    answers: readonly (VoteAnswer | undefined)[] = [one, two],
+    answers: readonly (VoteResponse | undefined)[] = [one, two],
     isLed = false,
-  ) => nextStep({ answers, isLed, now }, last);
+  ) => nextStep({ responses: answers, isLed, now }, last);
   const waits = (reason: string, last?: Poke) => ({ kind: 'wait', reason, last });
 
   test('the highest term and one', () => {

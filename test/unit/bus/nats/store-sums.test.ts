@@ -2,7 +2,11 @@ import { afterAll, beforeEach, expect, test } from '@jest/globals';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { checkStore, mistrustStore, rememberStore } from '../../../../bus/nats/store-sums.ts';
+import {
+  checkStore,
+  removeStoreIndex,
+  saveStoreChecksums,
+} from '../../../../bus/nats/store-sums.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'natswarm-sums-'));
 const blocks = ['streams/log/msgs/1.blk', 'streams/log/msgs/2.blk', 'group/msgs/1.blk'];
@@ -26,19 +30,19 @@ test('a whole store is told from one with a bit flipped, one cut short and one w
     (file) => writeFileSync(file, readFileSync(file).subarray(1)),
     (file) => rmSync(file),
   ];
-  await rememberStore(dir);
+  await saveStoreChecksums(dir);
   expect(await checkStore(dir)).toEqual([]);
   for (const damage of damages)
     for (const name of blocks) {
       put(name, `what ${name} holds`);
-      await rememberStore(dir);
+      await saveStoreChecksums(dir);
       damage(join(dir, name));
       expect(await checkStore(dir)).toEqual([name]);
     }
 });
 
 test('what the server wrote after the check is not damage', async () => {
-  await rememberStore(dir);
+  await saveStoreChecksums(dir);
   await checkStore(dir);
   put(blocks[0] ?? '', 'more');
   expect(await checkStore(dir)).toEqual([]);
@@ -51,8 +55,8 @@ test('a store that has not begun, and sums nobody can read: no block is said to 
 });
 
 test("a mistrusted store loses the server's note, and no block", async () => {
-  await mistrustStore(dir);
+  await removeStoreIndex(dir);
   expect(existsSync(index)).toBe(false);
   for (const name of blocks) expect(existsSync(join(dir, name))).toBe(true);
-  await mistrustStore(join(dir, 'none'));
+  await removeStoreIndex(join(dir, 'none'));
 });

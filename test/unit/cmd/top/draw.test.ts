@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from '@jest/globals';
 import { fromWhole } from '../../../../dashboard/model/state.ts';
-import { cellState, type TroubleRow } from '../../../../dashboard/model/protocol.ts';
-import { draw, type Seen, type Size } from '../../../../cmd/top/draw.ts';
-import { firstLook, type Look } from '../../../../cmd/top/look.ts';
+import { cellState, type ProblemRow } from '../../../../dashboard/model/protocol.ts';
+import { draw, type Snapshot, type Size } from '../../../../cmd/top/draw.ts';
+import { initialSelection, type Selection } from '../../../../cmd/top/selection.ts';
 import { widthOf } from '../../../../cmd/top/text.ts';
 import type { UsageOverview } from '../../../../domain/monitoring/usage/overview.ts';
 import {
@@ -22,11 +22,14 @@ const GiB = 1024 ** 3;
 const live = { kind: 'live' } as const;
 const terminal: Size = { columns: 80, rows: 24 };
 const pipe: Size = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
-const seen = (swarm: Draft): Seen => ({ state: fromWhole(wholeOf(swarm)), connection: live });
-const linesOf = (swarm: Draft, size: Size, look?: Partial<Look>): readonly string[] =>
-  draw(seen(swarm), size, { hasColours: false, ...(look && { look: { ...firstLook, ...look } }) });
+const seen = (swarm: Draft): Snapshot => ({ state: fromWhole(wholeOf(swarm)), connection: live });
+const linesOf = (swarm: Draft, size: Size, look?: Partial<Selection>): readonly string[] =>
+  draw(seen(swarm), size, {
+    hasColours: false,
+    ...(look && { selection: { ...initialSelection, ...look } }),
+  });
 
-const trouble = (n: number): TroubleRow => ({
+const trouble = (n: number): ProblemRow => ({
   key: `t${n}`,
   kind: 'service-short',
   severity: 'warning',
@@ -98,10 +101,14 @@ const overview: UsageOverview = {
   ],
   silentNodes: ['gam\x1b[2Jma'],
 };
-const measured = (size: Size, look?: Partial<Look>, more?: Partial<Seen>): readonly string[] =>
+const measured = (
+  size: Size,
+  look?: Partial<Selection>,
+  more?: Partial<Snapshot>,
+): readonly string[] =>
   draw({ ...seen(shop()), usage: { overview }, ...more }, size, {
     hasColours: false,
-    ...(look && { look: { ...firstLook, ...look } }),
+    ...(look && { selection: { ...initialSelection, ...look } }),
   });
 
 test('a pipe gets the usage of services and tasks, and unknown usage is not shown as zero', () => {
@@ -187,7 +194,7 @@ test('names with wide letters, marks and control characters leave the columns in
 
 test('colours are extra: the text is the same without them', () => {
   const of = (hasColours: boolean): string =>
-    draw(seen(shop()), terminal, { look: firstLook, hasColours }).join('\n');
+    draw(seen(shop()), terminal, { selection: initialSelection, hasColours }).join('\n');
   expect(of(true)).toContain('\x1b[31m');
   expect(stripVTControlCharacters(of(true))).toBe(of(false));
 });

@@ -3,7 +3,7 @@ import {
   refuseAbsentVolumes,
   withDeployedExternals,
 } from '../../../../compose/check/external-volumes.ts';
-import { withoutUsualNames } from '../../../../compose/translate/stack-file.ts';
+import { withoutDefaultNames } from '../../../../compose/translate/stack-file.ts';
 import type { ApiService } from '../../../../domain/model/docker-api.ts';
 
 /** Deploys one mount to a swarm whose nodes have no volumes. */
@@ -46,7 +46,7 @@ describe('an external volume with the name that the stack would give its own', (
     ];
     const warnings: string[] = [];
     const adapted = withDeployedExternals(shop, { services, warn: (line) => warnings.push(line) });
-    expect(withoutUsualNames(adapted).volumes).toEqual({ data: { name, external: true } });
+    expect(withoutDefaultNames(adapted).volumes).toEqual({ data: { name, external: true } });
     expect(warnings).toHaveLength(name === 'data' ? 1 : 0);
   });
 });

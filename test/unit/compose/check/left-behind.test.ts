@@ -3,7 +3,7 @@ import { leftBehindWarnings } from '../../../../compose/check/left-behind.ts';
 import type { ComposeMount } from '../../../../compose/read/project-path.ts';
 import type { LocalVolume } from '../../../../domain/interface/operations/local-volume.ts';
 import type { ApiService } from '../../../../domain/model/docker-api.ts';
-import { volumeMeant } from '../../../../domain/orchestration/volume-placement/directories.ts';
+import { recordNameOf } from '../../../../domain/orchestration/volume-placement/directories.ts';
 
 const mountOf = (place: string): ComposeMount =>
   place.startsWith('/')
@@ -22,7 +22,7 @@ function warnings(
       ? { Users: ['shop_app'] }
       : { Users: [], FormerUsers: ['shop_app'] };
   const volume = {
-    ID: volumeMeant(had),
+    ID: recordNameOf(had),
     ...(had.startsWith('/') && { Path: had }),
     Copies: [{ State: 'live', Hostname: 'one', ...users }],
   } as unknown as LocalVolume;

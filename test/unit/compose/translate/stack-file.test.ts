@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { ReadProject } from '../../../../compose/read/compose.ts';
-import { below, fieldsOf, hasNames } from '../../../../compose/read/fields.ts';
+import { childPath, fieldsOf, hasNames } from '../../../../compose/read/fields.ts';
 import { withFieldsLabelled } from '../../../../compose/translate/labelled-fields.ts';
 import { type ComposeProject, stackFile } from '../../../../compose/translate/stack-file.ts';
 import { composeProjects, expectRecorded, recorded } from '../../../support/compose-files.ts';
@@ -76,14 +76,14 @@ function isDecided(path: string): boolean {
   let place = '';
   for (const name of path.split('.')) {
     if (name === '*' && hasNames(place)) {
-      place = below(place, '*');
+      place = childPath(place, '*');
       continue;
     }
     const fields = fieldsOf(place);
     if (fields === undefined) return !hasNames(place);
     const field = fields.get(name);
     if (field !== 'deployed') return field !== undefined;
-    place = below(place, name);
+    place = childPath(place, name);
   }
   return true;
 }
@@ -95,7 +95,7 @@ test('every field of the compose specification has a row, and every row is a fie
   const known = new Set(fields);
   const places = ['', ...fields, ...fields.map((path) => `${path}.*`)];
   const rows = places.flatMap((place) =>
-    [...(fieldsOf(place)?.keys() ?? [])].map((name) => below(place, name)),
+    [...(fieldsOf(place)?.keys() ?? [])].map((name) => childPath(place, name)),
   );
   expect(rows.length).toBeGreaterThan(100);
   expect(rows.filter((row) => !known.has(row))).toEqual([]);

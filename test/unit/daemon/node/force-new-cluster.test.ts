@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { encodeCheckpoint } from '../../../../actors/manager/replica/checkpoint.ts';
 import type { NodeIdentity } from '../../../../actors/node/identity.ts';
 import { forceGeneration } from '../../../../daemon/node/force-new-cluster.ts';
-import { beginJournal, setStateAside } from '../../../../daemon/node/generation.ts';
+import { beginJournal, archiveStateWithinLimit } from '../../../../daemon/node/generation.ts';
 import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { startsIn } from '../../../../daemon/node/start-files.ts';
 import { Store } from '../../../../domain/store/store.ts';
@@ -49,9 +49,9 @@ test('what contradicted the log is the cluster’s state, and nothing speaks aga
 
 test('of a state that was not used the last that was set aside counts, where none has come from the others', async () => {
   await know(7);
-  setStateAside(files, identity.generation, 1_000, ['journal']);
+  archiveStateWithinLimit(files, identity.generation, 1_000, ['journal']);
   await know(9);
-  setStateAside(files, identity.generation, 2_000, ['journal']);
+  archiveStateWithinLimit(files, identity.generation, 2_000, ['journal']);
   const joining: NodeIdentity = { ...identity, joining: true };
   expect(await forceGeneration(files, joining)).toMatchObject({ founding: { after: 1_000_009 } });
   await know(20);

@@ -3,11 +3,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { SeenDisks } from '../../../../actors/node/manager/start-check/starts.ts';
-import { putAside, setStateAside, statesAside } from '../../../../daemon/node/generation.ts';
+import {
+  archiveGeneration,
+  archiveStateWithinLimit,
+  archivedStateNames,
+} from '../../../../daemon/node/generation.ts';
 import { NodeFiles } from '../../../../daemon/node/node-files.ts';
 import { seenFile, startsIn } from '../../../../daemon/node/start-files.ts';
 import { limits } from '../../../../domain/common/limits.ts';
-import { startsKept } from '../../../../domain/managers/membership/starts.ts';
+import { startsRetained } from '../../../../domain/managers/membership/starts.ts';
 
 let dir = '';
 let files: NodeFiles;
@@ -36,11 +40,11 @@ function restore(): void {
 }
 
 test('starts are counted, each with an ID of its own, and so many are remembered', async () => {
-  for (let n = 0; n < startsKept + 5; n++) expect(await begin()).toBeUndefined();
+  for (let n = 0; n < startsRetained + 5; n++) expect(await begin()).toBeUndefined();
   const { starts } = startsIn(files);
-  expect(starts).toHaveLength(startsKept);
-  expect(starts.at(-1)?.number).toBe(startsKept + 5);
-  expect(new Set(starts.map(({ id }) => id)).size).toBe(startsKept);
+  expect(starts).toHaveLength(startsRetained);
+  expect(starts.at(-1)?.number).toBe(startsRetained + 5);
+  expect(new Set(starts.map(({ id }) => id)).size).toBe(startsRetained);
 });
 
 test('a store of before a start, and one of before a step, is older than the rest', async () => {
@@ -103,29 +107,29 @@ test('what was set aside is asked for no more; the count goes on', async () => {
   await begin();
   const starts = startsIn(files);
   await starts.setHold({ kind: 'older', why: 'why' });
-  await starts.setAside({ why: 'why', dir: putAside(files, generation, 0) });
+  await starts.markArchived({ why: 'why', dir: archiveGeneration(files, generation, 0) });
   expect([starts.starts, starts.hold]).toEqual([[], undefined]);
   expect(await starts.begin(generation)).toEqual({ fresh: true });
   expect(startsIn(files).starts.map(({ number }) => number)).toEqual([3]);
-  expect(startsIn(files).aside?.why).toBe('why');
+  expect(startsIn(files).archivedState?.why).toBe('why');
 });
 
 test('states are set aside while there are not too many, and none is removed for another', () => {
-  for (let n = 0; n < limits.statesAsideMax; n++) {
+  for (let n = 0; n < limits.archivedStatesMax; n++) {
     mkdirSync(store(), { recursive: true });
-    setStateAside(files, generation, n * 1_000, ['store']);
+    archiveStateWithinLimit(files, generation, n * 1_000, ['store']);
   }
   mkdirSync(store(), { recursive: true });
-  expect(() => setStateAside(files, generation, 1e6, ['store'])).toThrow('remove those');
-  expect(statesAside(files)).toHaveLength(limits.statesAsideMax);
+  expect(() => archiveStateWithinLimit(files, generation, 1e6, ['store'])).toThrow('remove those');
+  expect(archivedStateNames(files)).toHaveLength(limits.archivedStatesMax);
 });
 
 test('what was seen of other disks is there after a restart, and forgotten with their managers', async () => {
   const seen = new SeenDisks(seenFile(files));
   seen.note('a', { number: 1, id: 'aa', kept: 3 });
   seen.note('b', { number: 4, id: 'bb', kept: 3 });
-  seen.noteKept('a', 2, 9);
-  seen.noteKept('stranger', 2, 9);
+  seen.notePersisted('a', 2, 9);
+  seen.notePersisted('stranger', 2, 9);
   await seen.flush();
   expect(new SeenDisks(seenFile(files)).of('a')).toEqual({
     number: 1,

@@ -38,7 +38,7 @@ function keysIn(own = new NodeFiles(dir), nodeId = 'n1'): TunnelKeys {
 
 /** Announces the newest key, and switches to it as when the cluster knows it. */
 async function settled(keys: TunnelKeys): Promise<string | undefined> {
-  return (await keys.knownAs(await keys.newest()))?.privateKey;
+  return (await keys.keysFor(await keys.publicKeyToAnnounce()))?.privateKey;
 }
 
 const fillDisk = () =>
@@ -66,9 +66,9 @@ test('a new node ID gets a new key, even if the old file was left', async () => 
 
 test('a node that has left stores no key', async () => {
   const keys = keysIn(files);
-  await keys.newest();
+  await keys.publicKeyToAnnounce();
   files.wipe();
-  await keys.newest();
+  await keys.publicKeyToAnnounce();
   expect(fs.readdirSync(dir)).toEqual([]);
 });
 
@@ -94,22 +94,22 @@ describe('on a full disk', () => {
     expect(key).toBeDefined();
     expect(await settled(keys)).toBe(key);
     full.mockRestore();
-    await keys.newest();
+    await keys.publicKeyToAnnounce();
     expect(await settled(keysIn())).toBe(key);
     expect(logged).toEqual(['network_trouble', 'network_mended']);
   });
 
   test('no renewal begins, but one that was announced completes', async () => {
     const keys = keysIn();
-    const old = await keys.newest();
+    const old = await keys.publicKeyToAnnounce();
     pass(keyLifeMs);
     const full = fillDisk();
-    expect(await keys.newest()).toBe(old);
+    expect(await keys.publicKeyToAnnounce()).toBe(old);
     full.mockRestore();
-    const next = await keys.newest();
+    const next = await keys.publicKeyToAnnounce();
     expect(next).not.toBe(old);
     fillDisk();
-    expect((await keys.knownAs(next))?.publicKey).toBe(next);
+    expect((await keys.keysFor(next))?.publicKey).toBe(next);
   });
 });
 
@@ -120,26 +120,26 @@ describe('after an upgrade', () => {
     fs.writeFileSync(runFile, used);
     const writtenAt = new Date(Date.now() - keyLifeMs + 3_600_000);
     fs.utimesSync(runFile, writtenAt, writtenAt);
-    expect(await keysIn().newest()).toBe(keysOf(used).publicKey);
+    expect(await keysIn().publicKeyToAnnounce()).toBe(keysOf(used).publicKey);
     expect(fs.existsSync(runFile)).toBe(false);
-    expect(await keysIn().newest()).toBe(keysOf(used).publicKey);
+    expect(await keysIn().publicKeyToAnnounce()).toBe(keysOf(used).publicKey);
     pass(3_601_000);
-    expect(await keysIn().newest()).not.toBe(keysOf(used).publicKey);
+    expect(await keysIn().publicKeyToAnnounce()).not.toBe(keysOf(used).publicKey);
   });
 
   test('a renewal continues, and replaces the key from before a downgrade', async () => {
-    await keysIn().newest();
+    await keysIn().publicKeyToAnnounce();
     fs.writeFileSync(runFile, `${used}\n${next}`);
-    expect(await keysIn().newest()).toBe(keysOf(next).publicKey);
-    expect(await keysIn().knownAs(keysOf(used).publicKey)).toEqual(keysOf(used));
+    expect(await keysIn().publicKeyToAnnounce()).toBe(keysOf(next).publicKey);
+    expect(await keysIn().keysFor(keysOf(used).publicKey)).toEqual(keysOf(used));
   });
 
   test('the key stays in the run directory while the disk is full', async () => {
     fs.writeFileSync(runFile, used);
     const full = fillDisk();
-    expect(await keysIn().newest()).toBe(keysOf(used).publicKey);
+    expect(await keysIn().publicKeyToAnnounce()).toBe(keysOf(used).publicKey);
     full.mockRestore();
-    expect(await keysIn().newest()).toBe(keysOf(used).publicKey);
+    expect(await keysIn().publicKeyToAnnounce()).toBe(keysOf(used).publicKey);
   });
 });
 
@@ -161,7 +161,7 @@ describe('with autolock', () => {
     const rotated = newKey();
     files.lock(rotated, 6);
     const restarted = new NodeFiles(dir);
-    await expect(keysIn(restarted).newest()).rejects.toThrow('is locked');
+    await expect(keysIn(restarted).publicKeyToAnnounce()).rejects.toThrow('is locked');
     restarted.unlock(rotated);
     expect(await settled(keysIn(restarted))).toBe(key);
   });
@@ -172,7 +172,7 @@ describe('with autolock', () => {
     const old = await settled(keys);
     files.lock(unlockKey, 5);
     expect(isInClear(old)).toBe(false);
-    expect((await keys.knownAs(undefined))?.privateKey).toBe(old);
+    expect((await keys.keysFor(undefined))?.privateKey).toBe(old);
     const next = await settled(keys);
     expect(next).not.toBe(old);
     expect(isInClear(next)).toBe(false);

@@ -3,7 +3,7 @@ import {
   bytes,
   clock,
   duration,
-  figure,
+  formatNumber,
   many,
   moment,
   plain,
@@ -25,7 +25,7 @@ test.each([
 });
 
 test('numbers and sizes', () => {
-  expect([figure(7), figure(9947), figure(1_234_567)]).toEqual([
+  expect([formatNumber(7), formatNumber(9947), formatNumber(1_234_567)]).toEqual([
     '7',
     '9\u00a0947',
     '1\u00a0234\u00a0567',

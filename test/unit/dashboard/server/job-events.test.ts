@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { EventFeed, toldEvent } from '../../../../api/clients/event-feed.ts';
+import { EventFeed, toClientEvent } from '../../../../api/clients/event-feed.ts';
 import { jobNameOf } from '../../../../api/operations/dispatch.ts';
 import { EventCache } from '../../../../dashboard/server/event-cache.ts';
 import { pastEvents } from '../../../../dashboard/server/past-events.ts';
@@ -26,7 +26,7 @@ test('the history omits dispatched jobs, but not their template or a service wit
   world.run(1_000);
 
   const page = {
-    events: feed.since(0).map(toldEvent),
+    events: feed.since(0).map(toClientEvent),
     next: { after: 1 },
     isMore: false,
     isWhole: true,

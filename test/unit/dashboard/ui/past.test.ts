@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { inTimeOrder } from '../../../../dashboard/ui/lines.ts';
-import { failuresOf, outagesOf, tell } from '../../../../dashboard/ui/past/events.ts';
+import { failuresOf, outagesOf, eventLinesOf } from '../../../../dashboard/ui/past/events.ts';
 import { ageAt, shareOf, ticksOf } from '../../../../dashboard/ui/past/scale.ts';
 import { fromWhole } from '../../../../dashboard/model/state.ts';
 import { distinctName } from '../../../../dashboard/model/tally.ts';
@@ -14,7 +14,9 @@ const state = fromWhole(wholeOf(swarm));
 const events = newestFirst(swarm.events);
 
 describe('in words', () => {
-  const lines = tell(events, state).map(({ words, by }) => (by ? `${words} by ${by}` : words));
+  const lines = eventLinesOf(events, state).map(({ words, by }) =>
+    by ? `${words} by ${by}` : words,
+  );
 
   test('changes, failures and nodes, the newest first', () => {
     expect(lines.slice(0, 5)).toEqual([
@@ -34,7 +36,7 @@ describe('in words', () => {
   });
   test('what natswarm writes down by itself is not told', () => {
     const event = { at: 1, kind: 'service', action: 'updated', id: 'x', name: 'x' } as const;
-    expect(tell([event], state)).toEqual([]);
+    expect(eventLinesOf([event], state)).toEqual([]);
   });
 });
 
@@ -62,7 +64,7 @@ test('a first join is neither an outage nor a recovery', () => {
     { ...node, at: noon, action: 'ready', previousState: 'unknown' },
     { ...node, at: noon - 1, action: 'created', name: '', words: 'joined as a worker' },
   ];
-  expect(tell(joined, state).map(({ words }) => words)).toEqual(['new joined as a worker']);
+  expect(eventLinesOf(joined, state).map(({ words }) => words)).toEqual(['new joined as a worker']);
   for (const known of [joined, joined.slice(0, 1)])
     expect(outagesOf(known, noon - DAY, noon)).toEqual([]);
 });

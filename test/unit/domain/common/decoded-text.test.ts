@@ -5,7 +5,7 @@ import { describe, expect, test } from '@jest/globals';
 import { readText } from '../../../../daemon/read-text.ts';
 import { dataText } from '../../../../domain/model/dependency.ts';
 import { usersOf } from '../../../../domain/proxy/users.ts';
-import { recoveryFileIn } from '../../../../domain/volumes/recovery/file.ts';
+import { parseRecoveryFile } from '../../../../domain/volumes/recovery/file.ts';
 import { resticSettings } from '../../../../domain/spec/restic-settings.ts';
 import { read as readCertificate } from '../../../../pki/adapters/acme.ts';
 import { service, Shop } from '../releases/world.ts';
@@ -54,7 +54,7 @@ describe.each<[string, (text: string) => Buffer]>([
   });
 
   test('in a recovery file, backup settings and a certificate', () => {
-    expect(() => recoveryFileIn(encode('{"natswarmRecovery":1}'))).toThrow(error);
+    expect(() => parseRecoveryFile(encode('{"natswarmRecovery":1}'))).toThrow(error);
     expect(() => resticSettings(secretText('RESTIC_PASSWORD=a'), '')).toThrow(error);
     expect(readCertificate('a.example', secretText('-----BEGIN'), 0)).toMatchObject({
       error: expect.stringContaining(error),

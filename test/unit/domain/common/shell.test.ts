@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
 import { shellWord, shellWords } from '../../../../domain/common/shell.ts';
 import { directoryName } from '../../../../domain/orchestration/volume-placement/directories.ts';
-import { wayToMove } from '../../../../domain/orchestration/volume-placement/outage.ts';
+import { moveAdvice } from '../../../../domain/orchestration/volume-placement/outage.ts';
 import { isProduct, projectFiles, readProjectFile } from '../../../support/project-files.ts';
 
 const awkward = [
@@ -32,7 +32,7 @@ test.each(['shop_db', '/srv/my-app/data', 'root@10.0.0.1:22', 'a=b,c'])(
 );
 
 test('advice quotes the path of a directory', () => {
-  expect(wayToMove(directoryName('/srv/My Photos'))).toContain(
+  expect(moveAdvice(directoryName('/srv/My Photos'))).toContain(
     `"natswarm volume adopt '/srv/My Photos' --node NODE"`,
   );
 });

@@ -3,7 +3,7 @@ import type { Deps } from '../../../../api/call.ts';
 import { serviceStatusHandlers } from '../../../../api/operations/service-status.ts';
 import type { Client } from '../../../../client/client.ts';
 import { untilRunning } from '../../../../workflows/recovery/services.ts';
-import type { untilResult } from '../../../../workflows/volume/follow.ts';
+import type { pollUntilResult } from '../../../../workflows/volume/follow.ts';
 import { forever, World } from '../orchestration/planners/world.ts';
 
 test.each([
@@ -27,7 +27,7 @@ test.each([
     const client = {
       call: () => serviceStatusHandlers['service.health']?.(deps, {}, { by: 'test' }, 'http'),
     };
-    const onWorldClock: typeof untilResult = async (read, judge) => {
+    const onWorldClock: typeof pollUntilResult = async (read, judge) => {
       while (world.now < 2_000_000) {
         world.run(500);
         const result = judge(await read());

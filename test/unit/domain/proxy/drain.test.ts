@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { drainAskFrom } from '../../../../bus/proxy-bodies.ts';
+import { drainRequestFrom } from '../../../../bus/proxy-bodies.ts';
 import { connectionsIn } from '../../../../daemon/proxy/task-connections.ts';
 import type { Task } from '../../../../domain/model/objects.ts';
 import { servingProxies, sitesChecked } from '../../../../domain/proxy/checks.ts';
@@ -68,7 +68,7 @@ describe('a stopping task', () => {
   test('is no business of another node', () => {
     const { world, old } = stopping();
     expect(() => drainTermsOf(world.store, 'other', old.id)).toThrow('is not on this node');
-    expect(drainAskFrom({ taskId: 'x'.repeat(101), drains: true })).toBeUndefined();
+    expect(drainRequestFrom({ taskId: 'x'.repeat(101), drains: true })).toBeUndefined();
   });
 });
 

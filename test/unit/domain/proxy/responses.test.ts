@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { probeAskFrom } from '../../../../bus/probe-bodies.ts';
+import { probeRequestFrom } from '../../../../bus/probe-bodies.ts';
 import { socketsReportFrom } from '../../../../bus/proxy-bodies.ts';
 import type { Service, Task } from '../../../../domain/model/objects.ts';
 import type { PortResponse } from '../../../../domain/model/sockets.ts';
@@ -334,7 +334,7 @@ test.each(['', 'up', '/a b', '/\r\nX: y', '@other/', '/../a', `/${'a'.repeat(200
 
 test('a probe whose host could add a header is refused', () => {
   const route = { scheme: 'http', host: 'a.example\r\nX: y', isMalformed: false };
-  expect(probeAskFrom({ taskId: 't', url: 'http://10.0.0.1/', route })).toBeUndefined();
+  expect(probeRequestFrom({ taskId: 't', url: 'http://10.0.0.1/', route })).toBeUndefined();
 });
 
 test('nothing waits for a task whose responses are not reported, nor after a version that has never responded', () => {

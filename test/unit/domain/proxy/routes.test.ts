@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { nodesSilent, nodeStops } from '../../../../domain/orchestration/sessions/node-status.ts';
 import {
-  nodeAnswered,
+  stoppedNodeProbed,
   taskProbes,
 } from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -226,11 +226,11 @@ test('the tasks of a stopped daemon stay backends until its host is lost', () =>
   world.apply(nodesSilent(world.store, [nodeId], world.now, () => false));
   const stopped = world.store.node(nodeId) as Node;
   expect([stopped.status.state, ports(world)]).toEqual(['down', before]);
-  world.apply(nodeAnswered(world.store, stopped, false, world.now));
+  world.apply(stoppedNodeProbed(world.store, stopped, false, world.now));
   expect(ports(world)?.length).toBeLessThan(before?.length ?? 0);
   const after = world.store.node(nodeId);
   expect(affectsSites({ kind: 'node', id: nodeId, before: stopped, after })).toBe(true);
-  world.apply(nodeAnswered(world.store, stopped, true, world.now));
+  world.apply(stoppedNodeProbed(world.store, stopped, true, world.now));
   expect(ports(world)).toEqual(before);
 });
 

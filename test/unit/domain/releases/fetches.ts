@@ -16,7 +16,7 @@ export function advanceFetches(world: World, registry = usualRegistry): void {
     const { id, request, meta } = release;
     const reportOf = (serviceId: string, nodeId: string): FetchReport | undefined => {
       const found = fetchesOf(world.store, release).find((one) => one.serviceId === serviceId);
-      return found?.askedIds.includes(nodeId)
+      return found?.requestedIds.includes(nodeId)
         ? registry(found.spec.TaskTemplate.ContainerSpec.Image, nodeId)
         : undefined;
     };

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { resumedBody } from '../../../../domain/interface/commands/releases/begin.ts';
 import type { FetchReport, Release, ReleaseRequest } from '../../../../domain/model/release.ts';
 import { releaseProblems } from '../../../../domain/monitoring/problems/releases.ts';
-import { fetchingOf, listedOf } from '../../../../domain/releases/history.ts';
+import { fetchingOf, numberedReleasesOf } from '../../../../domain/releases/history.ts';
 import { serviceStandings } from '../../../../domain/releases/standing.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestration/planners/world.ts';
@@ -217,8 +217,10 @@ test('a release continues if the one that was to replace it cannot get its image
 
 test('failed fetches are bounded, and push no version out of the history', () => {
   for (const n of range(3, 31)) shop.deploy(web(`missing:${n}`));
-  expect(listedOf(shop.store, 'shop').map(({ number }) => number)).toEqual([1, 2, 28, 29, 30]);
+  expect(numberedReleasesOf(shop.store, 'shop').map(({ number }) => number)).toEqual([
+    1, 2, 28, 29, 30,
+  ]);
   for (const n of range(31, 41)) shop.deploy(web(`web:${n}`));
-  expect(listedOf(shop.store, 'shop').map(({ number }) => number)).toEqual(range(31, 41));
+  expect(numberedReleasesOf(shop.store, 'shop').map(({ number }) => number)).toEqual(range(31, 41));
   expect(shop.rollBack(31).outcome).toBe('succeeded');
 });

@@ -5,7 +5,7 @@ import { jobRunOf } from '../../../../domain/model/mode.ts';
 import { isBackendDue } from '../../../../domain/proxy/backends.ts';
 import { routesOf } from '../../../../domain/proxy/routes.ts';
 import { contentOf } from '../../../../domain/releases/content.ts';
-import { currentOf, kept } from '../../../../domain/releases/history.ts';
+import { currentOf, historyRetention } from '../../../../domain/releases/history.ts';
 import { range } from '../../../support/tier.ts';
 import { replicas } from '../orchestration/planners/world.ts';
 import { http } from '../proxy/world.ts';
@@ -96,18 +96,18 @@ describe('the history', () => {
       new RegExp(`${btoa('key1')}|${btoa('key2')}`),
     );
     expect(() => shop.rollBack(1)).toThrow(/nothing was changed.*shop_key/);
-    shop.step(kept.removedStackMs);
+    shop.step(historyRetention.removedStackMs);
     expect(shop.history()).toEqual([]);
   });
 
   test('the number of removed stacks is bounded', () => {
     const shop = new Shop();
-    for (const n of range(0, kept.removedStacks + 5)) {
+    for (const n of range(0, historyRetention.removedStacks + 5)) {
       shop.submit([web(1)], { id: `preview${n}` });
       removeAll(shop);
       for (const _ of range(0, 2)) shop.step(1_000, `preview${n}`);
     }
-    expect(shop.store.count('release')).toBe(kept.removedStacks);
+    expect(shop.store.count('release')).toBe(historyRetention.removedStacks);
   });
 
   test('drift shows no free text', () => {

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import { dependencyView } from '../../../../api/view/dependency.ts';
 import type { Dependency } from '../../../../domain/model/dependency.ts';
 import { newestOf } from '../../../../domain/releases/content.ts';
-import { keptSecretWarning } from '../../../../domain/releases/secret-values.ts';
+import { rotatedSecretWarning } from '../../../../domain/releases/secret-values.ts';
 import { range } from '../../../support/tier.ts';
 import { advanceFetches } from './fetches.ts';
 import { file, Shop, service, withFiles } from './world.ts';
@@ -42,7 +42,7 @@ function deploy(text: string, more: object = {}): string | undefined {
   advanceFetches(shop.world, shop.registry);
   const change = checked.secrets?.['shop_key'];
   expect(checked.steps).toEqual(begun.steps);
-  expect(begun.warnings.includes(keptSecretWarning('shop_key'))).toBe(change === 'kept');
+  expect(begun.warnings.includes(rotatedSecretWarning('shop_key'))).toBe(change === 'kept');
   if (before) expect(secret().id !== before.id).toBe(change === 'changed');
   shop.finish(begun.id);
   return change;

@@ -22,12 +22,12 @@ test('open connections are counted for the service whose task responds; one that
     ['10.0.1.8', 'short'],
     ['10.0.1.10', 'idle'],
   ]);
-  expect([...openConnections({ text, keptS: 120 }, services)]).toEqual([
+  expect([...openConnections({ text, retentionS: 120 }, services)]).toEqual([
     ['web', 3],
     ['dns', 1],
     ['short', 0],
   ]);
-  expect(openConnections({ text: '', keptS: 120 }, services).size).toBe(0);
+  expect(openConnections({ text: '', retentionS: 120 }, services).size).toBe(0);
 });
 
 test('only services with such a target have addresses to look for', () => {

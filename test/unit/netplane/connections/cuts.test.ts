@@ -12,7 +12,7 @@ const done = (): Promise<readonly string[]> => Promise.resolve([]);
 function cutsWith(list = () => Promise.resolve(entry('ESTABLISHED', '10.0.0.2'))) {
   const lines: string[] = [];
   const machine = {
-    connections: async () => ({ text: await list(), keptS: 120 }),
+    connections: async () => ({ text: await list(), retentionS: 120 }),
     conntrack: (more: readonly string[]) => Promise.resolve(void lines.push(...more)),
   };
   return { cuts: new Cuts(machine, new Problems(() => undefined)), lines };
@@ -20,15 +20,15 @@ function cutsWith(list = () => Promise.resolve(entry('ESTABLISHED', '10.0.0.2'))
 
 test('connections end only after a change of the rules that began after the task’s end', async () => {
   const { cuts, lines } = cutsWith();
-  await cuts.after(() => {
+  await cuts.cutAfter(() => {
     cuts.note(ofDead);
     return done();
   });
-  await expect(cuts.after(() => Promise.reject(new Error('nft')))).rejects.toThrow('nft');
+  await expect(cuts.cutAfter(() => Promise.reject(new Error('nft')))).rejects.toThrow('nft');
   await settle();
   expect(lines).toEqual([]);
   for (const _ of [1, 2]) {
-    await cuts.after(done);
+    await cuts.cutAfter(done);
     await settle();
     expect(lines).toEqual([deleted]);
   }
@@ -37,7 +37,7 @@ test('connections end only after a change of the rules that began after the task
 test('without a list, all connections of a dead task end, and attempts to a stopping one', async () => {
   const { cuts, lines } = cutsWith(() => Promise.reject(new Error('maxBuffer length exceeded')));
   cuts.note({ ...ofDead, leaving: ['10.0.0.3'] });
-  await cuts.after(() => Promise.resolve(['53']));
+  await cuts.cutAfter(() => Promise.resolve(['53']));
   await settle();
   expect(lines).toEqual([
     '-D -p udp --orig-port-dst 53',

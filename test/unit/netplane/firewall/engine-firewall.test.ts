@@ -42,14 +42,14 @@ test('what another program has removed of the engine’s rules is put back, once
     return Promise.resolve('');
   };
   const firewall = new EngineFirewall(run);
-  const found = await firewall.look();
+  const found = await firewall.inspect();
   expect(found.open).toEqual(new Set(['ports ns-1']));
   expect(found.published).toEqual(['10.0.1.7 . tcp . 80']);
 
   rules = { ...whole, nat: '-P PREROUTING ACCEPT\n' };
-  await firewall.look();
+  await firewall.inspect();
   expect(restored).toEqual([]);
-  await firewall.look();
+  await firewall.inspect();
   expect(restored).toEqual([
     `*nat
 :DOCKER - [0:0]
@@ -61,14 +61,14 @@ COMMIT
   ]);
 
   rules = { filter: '', nat: '' };
-  await firewall.look();
-  await firewall.look();
+  await firewall.inspect();
+  await firewall.inspect();
   expect(restored[1]).not.toContain('MINE');
   const none = new EngineFirewall(
     () => Promise.resolve(''),
     () => Promise.resolve(['10.0.1.7 . tcp . 80']),
   );
-  expect(await none.look()).toEqual({ published: ['10.0.1.7 . tcp . 80'] });
+  expect(await none.inspect()).toEqual({ published: ['10.0.1.7 . tcp . 80'] });
 });
 
 test('an engine that has changed to nftables does not get its iptables back', async () => {
@@ -85,11 +85,11 @@ test('an engine that has changed to nftables does not get its iptables back', as
     return Promise.resolve(args.includes('nat') ? rules.nat : rules.filter);
   };
   const firewall = new EngineFirewall(run);
-  await firewall.look();
+  await firewall.inspect();
   rules = { filter: '-P FORWARD DROP\n-N DOCKER-USER\n-A FORWARD -j DOCKER-USER\n', nat: '' };
-  await firewall.look();
-  await firewall.look();
-  expect(await firewall.look()).toEqual({
+  await firewall.inspect();
+  await firewall.inspect();
+  expect(await firewall.inspect()).toEqual({
     published: ['10.0.1.7 . tcp . 80', '10.0.1.7 . udp . 5353'],
   });
 });

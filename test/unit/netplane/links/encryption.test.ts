@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { NodeRow } from '../../../../domain/model/network-rows.ts';
-import { type EncryptedWay, Encryption } from '../../../../netplane/links/encryption.ts';
+import { type TunnelControl, Encryption } from '../../../../netplane/links/encryption.ts';
 import { DeviceNames } from '../../../../netplane/links/names.ts';
 import { Presence } from '../../../../netplane/presence.ts';
 import { Problems } from '../../../../netplane/problems.ts';
@@ -12,7 +12,7 @@ import { Host, keysInMemory } from '../host.ts';
 function build() {
   const opened: string[] = [];
   const led: (readonly string[])[] = [];
-  const tunnel: EncryptedWay = {
+  const tunnel: TunnelControl = {
     obstacle: () => Promise.resolve(undefined),
     isUp: () => Promise.resolve(true),
     open: ({ publicKey }) => Promise.resolve(void opened.push(publicKey)),

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Readable } from 'node:stream';
-import { gathered } from '../../../../storage/images/gathered.ts';
+import { inLargerParts } from '../../../../storage/images/gathered.ts';
 
 test.each([
   [[], []],
@@ -13,6 +13,6 @@ test.each([
 ])('%j become parts of three bytes', async (chunks, wanted) => {
   const parts: string[] = [];
   const source = Readable.from(chunks.map((text) => Buffer.from(text)));
-  for await (const part of gathered(source, 3)) parts.push(part.toString());
+  for await (const part of inLargerParts(source, 3)) parts.push(part.toString());
   expect(parts).toEqual(wanted);
 });

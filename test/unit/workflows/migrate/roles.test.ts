@@ -8,7 +8,7 @@ import {
   withConstraints,
 } from '../../../../workflows/migrate/hold.ts';
 import { heldSpec, roleAdvice, stackFileAdvice } from '../../../../workflows/migrate/roles.ts';
-import { type Moved, translate, withHolds } from '../../../../workflows/migrate/translate.ts';
+import { type SwarmExport, translate, withHolds } from '../../../../workflows/migrate/translate.ts';
 import { node, service, swarm } from './found.ts';
 
 /** Returns h1, h2 and so on, with one letter for each role: `mw` is a manager and a worker. */
@@ -37,7 +37,7 @@ function exportsOf(
   constraints: readonly string[],
   roles: string,
   on: readonly string[],
-): readonly [Moved, Moved] {
+): readonly [SwarmExport, SwarmExport] {
   const found = swarm({
     nodes: nodesWith(roles),
     services: [{ ...app, Spec: withConstraints(app.Spec, constraints) }],
@@ -47,9 +47,9 @@ function exportsOf(
   const { moved } = translate(found);
   return [withHolds(moved, holdsOf(found)), moved];
 }
-const imported = (moved: Moved): Spec => heldSpec(moved.Services[0]!, moved);
+const imported = (moved: SwarmExport): Spec => heldSpec(moved.Services[0]!, moved);
 
-function expectHeldOn(moved: Moved, hosts: readonly string[]): void {
+function expectHeldOn(moved: SwarmExport, hosts: readonly string[]): void {
   const app = { ...service('app'), Spec: imported(moved) };
   for (const roles of everyAssignment(moved.Nodes.length))
     expect(fittingNodes(app, nodesWith(roles)).map(hostnameOf)).toEqual(hosts);

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
-import type { Ask } from '../../../../client/client.ts';
+import type { SendRequest } from '../../../../client/client.ts';
 import { networksLeft } from '../../../../workflows/migrate/switch.ts';
 
 /** An engine that lists the network `back` so many times. */
-function engine(times: number): Ask {
+function engine(times: number): SendRequest {
   let asked = 0;
   return <T>() => Promise.resolve((asked++ < times ? [{ Name: 'back' }] : []) as T);
 }

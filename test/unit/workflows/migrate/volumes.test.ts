@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { Ask } from '../../../../client/client.ts';
+import type { SendRequest } from '../../../../client/client.ts';
 import type { FoundSwarm } from '../../../../workflows/migrate/found.ts';
 import type { ApiVolume } from '../../../../domain/model/docker-api.ts';
 import { translate } from '../../../../workflows/migrate/translate.ts';
@@ -79,7 +79,7 @@ test('a volume is created when the nodes that have it have moved, and is known t
     if (path === '/volumes') return { Volumes: made };
     made.push(body as ApiVolume);
     return undefined;
-  }) as Ask;
+  }) as SendRequest;
   const { Volumes = [] } = moved({ volumes: [volume('disk', ['h2'])] }).moved;
   const failed: string[] = [];
   expect(await makeVolumes(ask, Volumes, failed)).toEqual([

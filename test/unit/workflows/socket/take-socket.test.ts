@@ -49,9 +49,9 @@ class FakeMachine implements ServiceMachine {
       { Names: ['/other'] },
     ];
   }
-  answers = async (socket: string): Promise<boolean> => socket === this.engine;
+  responds = async (socket: string): Promise<boolean> => socket === this.engine;
   confirm = async (): Promise<boolean> => this.isAgreed;
-  say(line: string): void {
+  printLine(line: string): void {
     this.said.push(line);
   }
 

@@ -70,7 +70,7 @@ function build() {
     replica: { store: world.store, watch: unused },
     committer: { propose: unused, now: wallNow },
     mayServe: () => true,
-    room: unused,
+    diskSpace: unused,
     onHello: unused,
     report: () => undefined,
     signClient: async (cluster: Cluster, name: string, request: string) => {

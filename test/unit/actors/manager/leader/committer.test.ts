@@ -32,7 +32,7 @@ async function buildCommitter() {
     nodeId: 'm',
     generation: 1,
     isNewest: () => newest.value,
-    patienceMs: () => 15_000,
+    commitTimeoutMs: () => 15_000,
     onDeposed: () => {
       deposed.count++;
     },
@@ -191,7 +191,7 @@ test('what another leader’s record has pushed out was certainly not done', asy
 
 test('a deposed leader still finds out what became of its last record', async () => {
   const { committer, log, replica, go } = await buildLeading();
-  log.faults = { ...noFaults, lostAnswers: 1 };
+  log.faults = { ...noFaults, lostResponses: 1 };
   const committed = committer.propose(put('n1'));
   const waiting = expect(committer.propose(put('n2'))).rejects.toThrow(noLeaderText);
   await go(50);

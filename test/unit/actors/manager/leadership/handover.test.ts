@@ -30,7 +30,7 @@ async function handedOver(scene: Scene) {
     replica: { store: new Store() },
     group: {
       survey: scene.survey ?? (() => Promise.resolve({ leader: logLeader } as LogSurvey)),
-      handLead: async (to) => void done.push(`log to ${to}`),
+      transferLeadership: async (to) => void done.push(`log to ${to}`),
     },
     acknowledgedAt: (id) => (id in heard ? 60_000 - (heard[id] ?? 0) : undefined),
     finish: scene.finish ?? (async () => void done.push('finished')),

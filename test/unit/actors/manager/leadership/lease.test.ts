@@ -31,7 +31,7 @@ function build() {
     term: { generation: 1, epoch: 2 },
     bus: hub.connect(),
     registry: new Registry(),
-    replica: { store, kept: 7 },
+    replica: { store, persistedIndex: 7 },
     managers: () => [...voters],
     ownFrom: 0,
     emit: (change) => void changes.push(change),

@@ -41,7 +41,7 @@ class Member {
     const { signal } = new AbortController();
     this.#handler = new ImageHandler(exchange as ImageExchange, signal, notify);
     bus.subscribe(subjects.node(nodeId, 'image'), (message) => {
-      if (!this.#hangs) void this.#handler.answer(message);
+      if (!this.#hangs) void this.#handler.handle(message);
     });
   }
 
@@ -68,7 +68,7 @@ function build(count: number) {
   const names = new ImageNames(clock);
   const bus = hub.connect();
   const meant = async (image: string): Promise<readonly string[]> => {
-    const found = await settleOn(clock, names.meant(bus, nodes as never, image));
+    const found = await settleOn(clock, names.resolve(bus, nodes as never, image));
     return found.images.map(({ id }) => id);
   };
   return { clock, hub, members, meant, bus };

@@ -51,7 +51,7 @@ function build() {
     },
   };
   const handler = new ImageHandler(images, new AbortController().signal);
-  hub.connect().subscribe(subjects.node('n2', 'image'), (message) => void handler.answer(message));
+  hub.connect().subscribe(subjects.node('n2', 'image'), (message) => void handler.handle(message));
   const bus = hub.connect();
   const view = { node: () => undefined };
   const push = (...sources: (typeof source)[]) =>

@@ -28,8 +28,8 @@ async function buildFollower(here: () => unknown = () => undefined) {
     generation: 1,
     newId: () => 'id',
     wallNow: () => 1_000_000,
-    here: here as () => undefined,
-    elsewhere: () => other,
+    localLeader: here as () => undefined,
+    remoteLeader: () => other,
     report: () => undefined,
   });
   const send = (length: number): Promise<unknown> =>

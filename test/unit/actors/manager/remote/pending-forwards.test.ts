@@ -92,7 +92,7 @@ test('a leader of before says nothing of a command for the newest', async () => 
 test('the leader’s answer counts, whatever it is', async () => {
   const { forwards } = await build();
   const forward = { id: 'a', epoch: 1 };
-  const answer = (asked: { result: unknown; index: number } | undefined) =>
+  const answer = (outcome: { result: unknown; index: number } | undefined) =>
     forwards.run(forward, () => Promise.resolve({ asked }), limitMs);
   expect(await answer({ result: 'x', index: 7 })).toEqual({ result: 'x', index: 7 });
   expect(await answer(undefined)).toBeUndefined();

@@ -6,7 +6,7 @@ import { logHandler } from '../../../../../actors/agent/log-handler.ts';
 import type { LogOptions } from '../../../../../actors/agent/ports/executor.ts';
 import { receive } from '../../../../../actors/mailboxes.ts';
 import { TaskLogs } from '../../../../../actors/manager/remote/task-logs.ts';
-import type { LogAsk } from '../../../../../bus/log-bodies.ts';
+import type { LogRequest } from '../../../../../bus/log-bodies.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';
 import { Store } from '../../../../../domain/store/store.ts';
@@ -100,7 +100,8 @@ function build() {
     run().catch((error: Error) => out.push(`${error.name} ${error.message}`));
     return { out, end: () => end.abort() };
   };
-  const asks = (): readonly LogAsk[] => hub.bodies(subjects.node(nodeId, 'logs')) as LogAsk[];
+  const asks = (): readonly LogRequest[] =>
+    hub.bodies(subjects.node(nodeId, 'logs')) as LogRequest[];
   const state = (value: Node['status']['state']): void =>
     patch({ ...aNode().status, state: value });
   const forget = (): void => patch(undefined);

@@ -50,11 +50,11 @@ function tunnelTo(port: number, isLost: (n: number) => 'question' | 'answer' | u
     const answer =
       lost === 'question'
         ? undefined
-        : await new Promise((resolve) => handler.answer(structuredClone(body), resolve));
+        : await new Promise((resolve) => handler.handle(structuredClone(body), resolve));
     if (lost !== undefined) throw new BusError('timeout', 'lost');
     return answer;
   };
-  const publish = (_: string, body: unknown): void => handler.answer(body, () => undefined);
+  const publish = (_: string, body: unknown): void => handler.handle(body, () => undefined);
   const reach = { clock: systemClock, registry: new Registry(), bus: { request, publish } };
   return openTunnel({ ...reach, newId: () => 's1' }, 'n1');
 }
@@ -64,7 +64,7 @@ test('bytes come through in both directions, whatever gets lost, and so does the
   const port = await serve((socket) => socket.pipe(socket));
   const lost = ['question', 'answer', undefined, undefined, undefined] as const;
   const tunnel = await tunnelTo(port, (n) => lost[n % lost.length]);
-  const sent = randomBytes(3 * limits.logAnswerBytesMax + 7);
+  const sent = randomBytes(3 * limits.logResponseBytesMax + 7);
   const written = tunnel.write(sent).then(() => tunnel.end());
   expect(sha(await buffer(tunnel.incoming))).toBe(sha(sent));
   await written;
@@ -109,12 +109,12 @@ function echoWithOutage(fromMs: number, toMs: number) {
     new Promise((resolve, reject) => {
       clock.setTimeout(() => reject(new BusError('timeout', 'lost')), timeoutMs);
       if (isCut()) return;
-      handler.answer(body, (answer) => {
+      handler.handle(body, (answer) => {
         if (!isCut()) resolve(answer);
       });
     });
   const publish = (_: string, body: unknown): void => {
-    if (!isCut()) handler.answer(body, () => undefined);
+    if (!isCut()) handler.handle(body, () => undefined);
   };
   const reach = { clock, registry: new Registry(), bus: { request, publish } };
   return {

@@ -91,7 +91,7 @@ test('a journal that refuses records stops nobody, and has all of them again whe
   await replica.flush();
   await expect(replica.compact(log, whole)).rejects.toThrow('no space');
   accept(5, 5);
-  expect([replica.store.index, replica.kept]).toEqual([5, 2]);
+  expect([replica.store.index, replica.persistedIndex]).toEqual([5, 2]);
   journal.full = false;
   accept(6, 6);
   const compacted = replica.compact(log, whole);
@@ -101,7 +101,7 @@ test('a journal that refuses records stops nobody, and has all of them again whe
   expect(journal.kept?.seq).toBe(6);
   expect(journal.records.map(({ seq }) => seq)).toEqual([7, 8]);
   await replica.flush();
-  expect(replica.kept).toBe(8);
+  expect(replica.persistedIndex).toBe(8);
   expect((await Replica.open(journal)).store.index).toBe(8);
 });
 
@@ -122,10 +122,10 @@ test('the log forgets what every manager has on its disk, and keeps a tail', asy
   const journal = new FakeJournal();
   const replica = await Replica.open(journal, 1_500);
   for (const record of records(1_500)) replica.accept(record);
-  expect(replica.kept).toBe(0);
+  expect(replica.persistedIndex).toBe(0);
   await replica.compact(log, () => 1_200);
   expect(purges).toEqual([200]);
-  expect(replica.kept).toBe(1_500);
+  expect(replica.persistedIndex).toBe(1_500);
 });
 
 const MiB = 1024 * 1024;
@@ -150,8 +150,8 @@ test('large records are checkpointed and forgotten long before there are many of
   expect(journal.kept?.seq).toBe(all.length);
   const [end = 0] = purges;
   const kept = all.slice(end).reduce((sum, { data }) => sum + data.byteLength, 0);
-  expect(kept).toBeLessThanOrEqual(limits.logTailBytesKept);
-  expect(kept).toBeGreaterThan(limits.logTailBytesKept - 2 * MiB);
+  expect(kept).toBeLessThanOrEqual(limits.logTailBytesRetained);
+  expect(kept).toBeGreaterThan(limits.logTailBytesRetained - 2 * MiB);
 });
 
 test('a state that is larger than that is not written again before the log has grown by as much', () => {
@@ -164,9 +164,9 @@ test('a state that is larger than that is not written again before the log has g
   expect(weight.isDue).toBe(false);
   grow(MiB);
   expect(weight.isDue).toBe(true);
-  expect(weight.tailRecords).toBe(limits.logTailBytesKept / MiB);
+  expect(weight.tailRecords).toBe(limits.logTailBytesRetained / MiB);
   for (let i = 0; i < 5_000; i++) weight.add(1);
-  expect(weight.tailRecords).toBe(limits.logTailRecordsKept);
+  expect(weight.tailRecords).toBe(limits.logTailRecordsRetained);
 });
 
 test('a manager that nobody has told of holds the whole log', async () => {

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { watchDisk } from '../../../../../actors/node/manager/duties.ts';
-import type { DiskSpace } from '../../../../../domain/common/disk-room.ts';
+import type { DiskSpace } from '../../../../../domain/common/disk-space.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
 import { pauseOn, settleOn } from '../../../../support/virtual-time.ts';
 

@@ -44,7 +44,7 @@ function disk(role: Partial<LogMembership>, servers: Partial<LogServers> = {}) {
       ready: () => Promise.resolve(),
       create: () => Promise.resolve(),
       copied: () => Promise.resolve(),
-      foundingPatience: () => timeoutOn(clock, patienceMs),
+      foundingDeadline: () => timeoutOn(clock, patienceMs),
       ...servers,
     },
     clock,

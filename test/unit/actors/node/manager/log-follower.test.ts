@@ -51,7 +51,7 @@ function follower(first: LogMembership, answers: Record<string, () => LogOffer>)
     },
     applyLock: () => false,
     renew: (addr?: string) => void does.push(`renew ${addr}`),
-    told,
+    announcement: told,
     ports: {
       files: {
         managers: () => ['b', 'c'].map((nodeId) => ({ nodeId, addr: `${nodeId}:2377`, bus: '' })),
@@ -73,7 +73,7 @@ function follower(first: LogMembership, answers: Record<string, () => LogOffer>)
           if (answers[addr] === undefined) throw new Fault('Unavailable', 'nobody answers');
           return { seq: 10, hash: '', data: new Uint8Array() };
         },
-        tellStart: () => Promise.reject(new Error('no start is announced')),
+        announceStart: () => Promise.reject(new Error('no start is announced')),
       },
       clock,
     },

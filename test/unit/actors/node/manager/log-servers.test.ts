@@ -12,7 +12,7 @@ async function watch(
   const end = new AbortController();
   let outcome: readonly [boolean, number] | undefined;
   const group = {
-    answers: (route: string) => Promise.resolve(answers(route, clock.now())),
+    isListening: (route: string) => Promise.resolve(answers(route, clock.now())),
   };
   areJoinersLost(
     group,

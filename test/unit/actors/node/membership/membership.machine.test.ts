@@ -8,7 +8,7 @@ import type {
   MembershipSteps,
 } from '../../../../../actors/node/membership/changes.ts';
 import {
-  joinPatienceMs,
+  joinTimeoutMs,
   provideMembership,
 } from '../../../../../actors/node/membership/membership.machine.ts';
 import { Fault } from '../../../../../domain/common/errors.ts';
@@ -324,7 +324,7 @@ describe('a join', () => {
   async function background() {
     const made = daemon();
     const late = expect(made.ask(join)).rejects.toThrow('will continue in the background');
-    made.clock.advance(joinPatienceMs);
+    made.clock.advance(joinTimeoutMs);
     await late;
     expect(made.state()).toEqual({ joining: 'background' });
     return made;

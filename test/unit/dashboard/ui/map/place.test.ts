@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { cellState } from '../../../../../dashboard/model/protocol.ts';
 import { cellAt, layoutOf } from '../../../../../dashboard/ui/map/layout.ts';
 import { versionWords } from '../../../../../dashboard/model/words.ts';
-import { placeAt, step, wordsOf } from '../../../../../dashboard/ui/map/place.ts';
+import { placeAt, step, describePlace } from '../../../../../dashboard/ui/map/place.ts';
 import { reservedOf, rowsOf } from '../../../../../dashboard/ui/map/rows.ts';
 import { fromWhole } from '../../../../../dashboard/model/state.ts';
 import { large, medium, small } from '../../../../support/page/scenes.ts';
@@ -47,7 +47,7 @@ test('up and down go from node to node, left and right from task to task', () =>
 test('one line says what a place is', () => {
   const state = fromWhole(wholeOf(medium()));
   const rows = rowsOf(state, 'node');
-  expect(wordsOf(state, rows, { row: 16, cell: -1 }, noon)).toEqual({
+  expect(describePlace(state, rows, { row: 16, cell: -1 }, noon)).toEqual({
     name: 'node-17',
     words: 'down, 12 tasks',
   });
@@ -55,7 +55,7 @@ test('one line says what a place is', () => {
     cells.some((cell) => state.cells.state[cell] === 5),
   );
   const cell = rows.rows[failed]?.cells.findIndex((each) => state.cells.state[each] === 5) ?? -1;
-  expect(wordsOf(state, rows, { row: failed, cell }, noon)).toEqual({
+  expect(describePlace(state, rows, { row: failed, cell }, noon)).toEqual({
     sign: 'failed',
     name: 'api.6',
     words: `failed on ${rows.rows[failed]?.label}, tag 2.4.1, 12 s`,

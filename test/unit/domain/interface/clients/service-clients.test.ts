@@ -7,7 +7,7 @@ import {
   ownerOf,
   revokedBy,
 } from '../../../../../domain/orchestration/sessions/client-identity.ts';
-import { holdsRight } from '../../../../../domain/interface/clients/rights.ts';
+import { holdsPermission } from '../../../../../domain/interface/clients/permissions.ts';
 import type { CommandContext } from '../../../../../domain/interface/commands/command.ts';
 import { commands } from '../../../../../domain/interface/commands/mod.ts';
 import { decideOnce } from '../../../../../domain/interface/commands/once.ts';
@@ -182,7 +182,7 @@ test.each([
   ['service:web', 'service.scale', false],
   ['service.scale:web', 'service:web', false],
 ])('%s includes %s: %s', (own, word, holds) => {
-  expect(holdsRight({ spec: { Allow: [own] } } as unknown as Client, word)).toBe(holds);
+  expect(holdsPermission({ spec: { Allow: [own] } } as unknown as Client, word)).toBe(holds);
 });
 
 test('a client can scale a service with more permissions, and cannot change what it runs', () => {

@@ -27,7 +27,7 @@ test('a state is kept for each client and actor, and goes with its client', () =
 });
 
 test('of so many actors, and so long a text', () => {
-  for (let n = 0; n < limits.actorsKeptMax; n++) keep('c2', `a${n}`, '{}');
+  for (let n = 0; n < limits.actorsPersistedMax; n++) keep('c2', `a${n}`, '{}');
   expect(faultOf(() => keep('c2', 'more', '{}'))).toContain('ResourceExhausted');
   keep('c2', 'a0', '"'.padEnd(limits.commandTextLengthMax, 'x'));
   expect(faultOf(() => keep('c2', 'a0', 'x'.repeat(limits.commandTextLengthMax + 1)))).toContain(

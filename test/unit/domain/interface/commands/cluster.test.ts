@@ -90,7 +90,7 @@ function withCa(): World {
   const { tokens } = world.cluster().rootCa;
   const rootCa = { certPem, keyPem, tokens };
   world.apply([{ op: 'patch', kind: 'cluster', id: world.cluster().id, fields: { rootCa } }]);
-  const ca = { ...caTools(() => now), externalAnswers: () => true, externalCrossSign: () => 'X' };
+  const ca = { ...caTools(() => now), externalResponds: () => true, externalCrossSign: () => 'X' };
   world.ctx = { ...world.ctx, newJoinToken: (role, pem) => `${role} ${pem === certPem}`, ca };
   return world;
 }

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { commands } from '../../../../../domain/interface/commands/mod.ts';
 import {
-  type Room,
-  refusedFor,
-  roomOf,
-  roomOfMajority,
-} from '../../../../../domain/common/disk-room.ts';
+  type FreeSpaceLevel,
+  diskFullFault,
+  freeSpaceLevelOf,
+  majorityFreeSpaceLevel,
+} from '../../../../../domain/common/disk-space.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 
 const MiB = 1024 * 1024;
@@ -29,10 +29,10 @@ test.each([
   [9 * MiB, 100 * MiB, 'enough', 'low'],
   [4 * MiB, 100 * MiB, 'enough', 'none'],
 ] as const)('with %d bytes free of %d, after %s: %s', (free, size, before, room) => {
-  expect(roomOf({ free, size }, before)).toBe(room);
+  expect(freeSpaceLevelOf({ free, size }, before)).toBe(room);
 });
 
-test.each<[readonly Room[], Room]>([
+test.each<[readonly FreeSpaceLevel[], FreeSpaceLevel]>([
   [['none'], 'none'],
   [['none', 'enough', 'enough'], 'enough'],
   [['none', 'none', 'enough'], 'none'],
@@ -41,11 +41,11 @@ test.each<[readonly Room[], Room]>([
   [['enough', 'enough', 'low', 'none'], 'low'],
   [['enough', 'none', 'none', 'low', 'enough'], 'low'],
 ])('disks with %j are room for: %s', (all, room) => {
-  expect(roomOfMajority(all)).toBe(room);
+  expect(majorityFreeSpaceLevel(all)).toBe(room);
 });
 
 test('without room only what adds to the state is refused, and says what to do', () => {
-  const refused = Object.keys(commands).filter((name) => refusedFor(name, 'none') !== undefined);
+  const refused = Object.keys(commands).filter((name) => diskFullFault(name, 'none') !== undefined);
   expect(refused.sort()).toEqual([
     'actor.keep',
     'cluster.update',
@@ -61,8 +61,10 @@ test('without room only what adds to the state is refused, and says what to do',
     'service.update',
   ]);
   for (const name of Object.keys(commands)) {
-    expect(refusedFor(name, 'low')).toBeUndefined();
-    expect(refusedFor(name, 'enough')).toBeUndefined();
+    expect(diskFullFault(name, 'low')).toBeUndefined();
+    expect(diskFullFault(name, 'enough')).toBeUndefined();
   }
-  expect(refusedFor('service.create', 'none')?.message).toMatch(/almost full.*: free some space/);
+  expect(diskFullFault('service.create', 'none')?.message).toMatch(
+    /almost full.*: free some space/,
+  );
 });

@@ -17,7 +17,7 @@ export const local = caTools(() => wall);
 /** Tools with external CAs that answer as told. */
 export const tools = (more: Partial<CaTools> = {}): CaTools => ({
   ...local,
-  externalAnswers: () => false,
+  externalResponds: () => false,
   externalCrossSign: () => undefined,
   ...more,
 });

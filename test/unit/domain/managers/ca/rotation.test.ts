@@ -14,7 +14,7 @@ const cfssl = (CACert?: string) => ({
   URL: `https://ca-${CACert?.length ?? 'present'}`,
   ...(CACert !== undefined && { CACert }),
 });
-const reachable = { externalAnswers: () => true };
+const reachable = { externalResponds: () => true };
 /** A cluster whose root's key only an external CA has. */
 const external = clusterWith({
   rootCa: { certPem: firstRoot.certPem, keyPem: '', tokens: { worker: 'W', manager: 'M' } },
@@ -150,7 +150,7 @@ const refused: readonly [string, Parameters<typeof decide>[1], string][] = [
 ];
 test.each(refused)('refused: %s', (_, request, text) => {
   // External CAs answer for their own root only.
-  const ca = tools({ externalAnswers: (rootPem) => rootPem === firstRoot.certPem });
+  const ca = tools({ externalResponds: (rootPem) => rootPem === firstRoot.certPem });
   expect(faultOf(() => decide(clusterWith(), request, { ca }))).toBe(text);
 });
 
@@ -164,7 +164,7 @@ test('a root whose present key cannot sign it', () => {
 test('from the own key to an external CA', () => {
   const asked: [string, readonly string[]][] = [];
   const ca = tools({
-    externalAnswers: (rootPem, urls) => asked.push([rootPem, urls]) > 0,
+    externalResponds: (rootPem, urls) => asked.push([rootPem, urls]) > 0,
   });
   const externalCas = [cfssl(), cfssl(mine.certPem)];
   const state = decide(clusterWith(), { signingCert: mine.certPem, externalCas }, { ca });

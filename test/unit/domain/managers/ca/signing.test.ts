@@ -73,7 +73,7 @@ test('external CAs of the wanted root come before the own key', () => {
 });
 
 test('without the key and without an external CA nothing is signed', () => {
-  const ca = tools({ externalAnswers: () => true });
+  const ca = tools({ externalResponds: () => true });
   const externalCas = [cfssl('https://new', fresh.certPem)];
   const rotating = changed(clusterWith(), { signingCert: fresh.certPem, externalCas }, { ca });
   expect(authorityOf(rotating)).toBeUndefined();

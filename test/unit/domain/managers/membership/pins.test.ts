@@ -3,7 +3,7 @@ import { limits } from '../../../../../domain/common/limits.ts';
 import { type PinnedKeys, pinsAfter } from '../../../../../domain/managers/membership/pins.ts';
 
 const start = 1_700_000_000_000;
-const hour = limits.formerKeyKeptMs;
+const hour = limits.formerKeyRetentionMs;
 
 /** The keys of a node whose first one is `k0`, after each of these has been asked for while the other was in use. */
 function after(asks: readonly (readonly [asked: string, held: string | undefined, at: number])[]) {

@@ -2,13 +2,13 @@ import { describe, expect, test } from '@jest/globals';
 import {
   bestInformedFirst,
   enterGeneration,
-  leavesLead,
+  shouldYieldLeadership,
   membershipEnded,
 } from '../../../../../domain/managers/membership/form.ts';
 import {
   type LogServer,
   type LogSurvey,
-  lacksCopy,
+  missingReplicaReason,
   planMembers,
 } from '../../../../../domain/managers/membership/plan.ts';
 import type { Cluster, Node } from '../../../../../domain/model/objects.ts';
@@ -148,7 +148,9 @@ test.each([
   // there are as many copies as there can be
   [['a', 'b', 'd', 'e', 'f'].map((id) => server(id)).concat(without('c')), ''],
 ])('a joiner counts when the log has its copy: %#', (servers, why) => {
-  expect(lacksCopy(survey({ servers, unsettledUp: 'server c is behind' }), 'c')).toBe(why);
+  expect(missingReplicaReason(survey({ servers, unsettledUp: 'server c is behind' }), 'c')).toBe(
+    why,
+  );
 });
 
 test('a server that comes back under another name is forgotten under its old one', () => {
@@ -347,7 +349,8 @@ test('a leader that is to go lets another lead, if there is one', () => {
 });
 
 test('only a manager that counts and stays is left the lead to', () => {
-  const leaves = (...args: Parameters<typeof view>): boolean => leavesLead(view(...args), 'a');
+  const leaves = (...args: Parameters<typeof view>): boolean =>
+    shouldYieldLeadership(view(...args), 'a');
   expect(leaves({ a: { to: 'worker' }, b: {} })).toBe(true);
   expect(leaves({ a: { to: 'worker' }, b: { to: 'worker' }, c: { joining: true } })).toBe(false);
   expect(leaves({ a: {}, b: {} })).toBe(false);

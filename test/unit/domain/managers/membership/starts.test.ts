@@ -3,7 +3,7 @@ import {
   type DiskMark,
   laterMark,
   type OwnDisk,
-  whyOlder,
+  rollbackEvidence,
 } from '../../../../../domain/managers/membership/starts.ts';
 
 const start = (number: number, id = 'a') => ({ number, id: `${id}${number}` });
@@ -31,7 +31,7 @@ describe('a disk that may be used', () => {
     ],
     ['it is a new one', { generation: 5, starts: [] }, mark(9, 90)],
     ['it went over to a new generation, and has no state of it yet', disk(3, 0), markIn(4, 40)],
-  ])('%s', (_, own, seen) => expect(whyOlder(own, seen)).toBeUndefined());
+  ])('%s', (_, own, seen) => expect(rollbackEvidence(own, seen)).toBeUndefined());
 });
 
 describe('a disk that is older than what was seen of it', () => {
@@ -44,7 +44,7 @@ describe('a disk that is older than what was seen of it', () => {
     ['one record less', disk(3, 42), mark(2, 43)],
     ['one record less, of the same generation', disk(3, 42), markIn(5, 43)],
     ['one record less, of a generation before', disk(3, 42), markIn(6, 43)],
-  ])('%s', (_, own, seen) => expect(whyOlder(own, seen)).toEqual(expect.any(String)));
+  ])('%s', (_, own, seen) => expect(rollbackEvidence(own, seen)).toEqual(expect.any(String)));
 });
 
 describe('what was seen of a disk', () => {

@@ -18,7 +18,7 @@ import type { Alert } from '../../../../../domain/model/alerting.ts';
 import { Scheduler } from '../../../../../domain/orchestration/scheduler/schedule.ts';
 import { patchNode } from '../../../../../domain/store/changes.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
-import { forced } from '../../../../../domain/volumes/backups/backup-job.ts';
+import { withForcedRun } from '../../../../../domain/volumes/backups/backup-job.ts';
 import { RecoveryWorld, volume } from '../../volumes/recovery/world.ts';
 
 /** The open alerts after each period, in minutes. */
@@ -171,7 +171,7 @@ describe('alerts', () => {
     const after = watch(world);
     expect(after(2)).toMatchObject([{ kind: 'tasks-failing' }]);
     world.apply([{ op: 'delete', kind: 'task', id: next.id }]);
-    world.update(id, forced(world.service(id).spec));
+    world.update(id, withForcedRun(world.service(id).spec));
     world.task(world.service(id), state, { nodeId: 'n1', runningAt: world.ctx.now });
     const loops = (minutes: number) =>
       after(minutes).filter(({ kind }) => kind === 'tasks-failing');

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { troubleRow } from '../../../../../api/watch/troubles.ts';
+import { problemRow } from '../../../../../api/watch/problems.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import { type Fate, forever, World } from '../../orchestration/planners/world.ts';
 
@@ -32,7 +32,7 @@ test.each([
   world.run(13 * MINUTE);
   const seen = Array.from({ length: 120 }, () => {
     world.run(1_000);
-    return problemsIn(world).map((problem) => troubleRow(problem, unnumbered));
+    return problemsIn(world).map((problem) => problemRow(problem, unnumbered));
   });
   expect(new Set(seen.flat().map((row) => row.since))).toEqual(new Set([since]));
   expect(new Set(seen.flat().map((row) => row.key)).size).toBe(1);
@@ -58,7 +58,7 @@ test('a paused update keeps its key for a mute while its task crashes', () => {
   const keys = Array.from({ length: 20 }, () => {
     world.run(1_000);
     const stopped = problemsIn(world).find(({ kind }) => kind === 'update-stopped');
-    return stopped && troubleRow(stopped, unnumbered).key;
+    return stopped && problemRow(stopped, unnumbered).key;
   });
   expect([...new Set(keys)]).toEqual([expect.any(String)]);
 });

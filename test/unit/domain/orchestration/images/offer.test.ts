@@ -3,10 +3,10 @@ import {
   type ImageSource,
   type InspectedImage,
   mayBeOfRegistry,
-  likeness,
-  mayBeGiven,
-  imagesMeant,
-  sourcesOfOne,
+  fingerprint,
+  isShareable,
+  newestImagePerPlatform,
+  sourcesOfBestImage,
 } from '../../../../../domain/orchestration/images/offer.ts';
 
 const Id = 'sha256:1';
@@ -27,7 +27,7 @@ test.each<[string, readonly string[] | null, boolean]>([
   ['was pulled or pushed, in the classic store', ['app@sha256:2'], false],
   ['has a digest of a registry besides its own', [`app@${Id}`, 'app@sha256:2'], false],
 ])('an image that %s: %j, given: %s', (_, RepoDigests, given) => {
-  expect(mayBeGiven({ ...image, RepoDigests })).toBe(given);
+  expect(isShareable({ ...image, RepoDigests })).toBe(given);
 });
 
 test('an exported image names the registries that have it; other nodes are none', () => {
@@ -44,9 +44,9 @@ test('equal images are alike in every store, others are not', () => {
     Created: '2026-01-01T00:00:00.500Z',
     Config: { Labels: { b: '2', a: '1' }, Env: ['A=1'], Cmd: null },
   };
-  expect(likeness(same)).toBe(likeness(image));
-  expect(likeness({ ...image, Config: { Env: ['A=2'] } })).not.toBe(likeness(image));
-  expect(likeness({ ...image, RootFS: { Layers: ['sha256:b'] } })).not.toBe(likeness(image));
+  expect(fingerprint(same)).toBe(fingerprint(image));
+  expect(fingerprint({ ...image, Config: { Env: ['A=2'] } })).not.toBe(fingerprint(image));
+  expect(fingerprint({ ...image, RootFS: { Layers: ['sha256:b'] } })).not.toBe(fingerprint(image));
 });
 
 const source = (nodeId: string, fields: Partial<ImageSource> = {}): ImageSource => ({
@@ -71,18 +71,18 @@ test('the newest image of the name for the platform is meant; nodes that have al
     source('other', { key: 'k3', createdAt: 3, platform: arm }),
   ];
   const names = (architecture: string): readonly string[] =>
-    sourcesOfOne(all, { architecture, os: 'linux' }).map(({ nodeId }) => nodeId);
+    sourcesOfBestImage(all, { architecture, os: 'linux' }).map(({ nodeId }) => nodeId);
   expect(names('x86_64')).toEqual(['whole', 'part']);
   expect(names('aarch64')).toEqual(['other']);
   expect(names('s390x')).toEqual([]);
-  const meant = imagesMeant(all);
+  const meant = newestImagePerPlatform(all);
   expect(meant).toMatchObject([
     { platform: 'linux/amd64', key: 'k2' },
     { platform: 'linux/arm64', key: 'k3' },
   ]);
   // somebody has built another one since
   const later = [source('new', { key: 'k4', createdAt: 4 }), ...all];
-  expect(sourcesOfOne(later, undefined, meant.slice(0, 1)).map(({ key }) => key)).toEqual([
+  expect(sourcesOfBestImage(later, undefined, meant.slice(0, 1)).map(({ key }) => key)).toEqual([
     'k2',
     'k2',
   ]);

@@ -46,7 +46,7 @@ test('a record loses a tag that is gone, and ends with its image', () => {
 });
 
 test('records are bounded', () => {
-  const full = range(0, limits.imagesFetchedKept).map((n) => ({ name: `a:${n}`, id: `${n}` }));
+  const full = range(0, limits.imageRecordsMax).map((n) => ({ name: `a:${n}`, id: `${n}` }));
   const added = { name: 'b:1', id: Id };
   expect(withRecord(full, added, undefined)).toEqual([...full.slice(1), added]);
 });

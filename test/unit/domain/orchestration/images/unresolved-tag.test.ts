@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { imageAskFrom } from '../../../../../bus/image-bodies.ts';
+import { imageRequestFrom } from '../../../../../bus/image-bodies.ts';
 import {
   decisiveLookup,
   isMovingTag,
@@ -114,6 +114,6 @@ test.each(['imageError', 'unresolvedTag'])('a client cannot submit the field %s'
 
 test('a node inspects a bounded number of references', () => {
   const only = Array.from({ length: limits.imagesListedMax + 1 }, () => 'app:1');
-  expect(imageAskFrom({ list: 1, only })).toEqual({ list: 1, only: only.slice(1) });
-  expect(imageAskFrom({ list: 1, only: 'app:1' })).toBeUndefined();
+  expect(imageRequestFrom({ list: 1, only })).toEqual({ list: 1, only: only.slice(1) });
+  expect(imageRequestFrom({ list: 1, only: 'app:1' })).toBeUndefined();
 });

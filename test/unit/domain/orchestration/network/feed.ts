@@ -6,7 +6,7 @@ import { Committer } from '../../../../../actors/manager/leader/committer.ts';
 import { networkFeedPart } from '../../../../../actors/manager/leader/network/network-feed.ts';
 import { Replica } from '../../../../../actors/manager/replica/replica.ts';
 import { subjects } from '../../../../../bus/subjects.ts';
-import type { Room } from '../../../../../domain/common/disk-room.ts';
+import type { FreeSpaceLevel } from '../../../../../domain/common/disk-space.ts';
 import { tablesOfNode, tableOf } from '../../../../../domain/orchestration/network/table.ts';
 import type { Change } from '../../../../../domain/store/changes.ts';
 import type { View } from '../../../../../domain/store/view.ts';
@@ -32,7 +32,7 @@ export class FeedWorld {
   readonly events: string[] = [];
   leader!: Leader;
   epoch = 0;
-  room: Room = 'enough';
+  room: FreeSpaceLevel = 'enough';
 
   private constructor(seed: number) {
     this.random = new Random(seed);
@@ -124,7 +124,7 @@ class Leader {
       nodeId: 'm',
       generation: 1,
       isNewest: () => true,
-      patienceMs: () => 15_000,
+      commitTimeoutMs: () => 15_000,
       onDeposed: () => undefined,
       onCrash: (error) => {
         throw error;
@@ -138,7 +138,7 @@ class Leader {
       committer: this.committer,
       clock,
       mayServe: () => this.mayServe,
-      room: () => world.room,
+      diskSpace: () => world.room,
       registry: new Registry(),
       term: { generation: 1, epoch: world.epoch },
       report,
@@ -211,7 +211,7 @@ export class FedNode {
       random,
       gate: { isStale: ({ epoch }) => epoch < this.#world.epoch },
       netplane: this.netplane.guarded(this.process),
-      given: this.#given,
+      appliedNetworkIds: this.#given,
       log,
     });
     void this.tables.run(this.#scope.signal);

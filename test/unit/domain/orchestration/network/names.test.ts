@@ -234,16 +234,16 @@ test('changes count at once: rows that change, go, and come under an address of 
   });
   expect(names.resolve(client, 'web')).toBeUndefined();
   names.forget('shop');
-  expect(names.mayAskOutside(client)).toBe(false);
+  expect(names.mayResolveExternal(client)).toBe(false);
 });
 
 test('the ingress network has no names, and who is on internal networks only may not ask outside', () => {
   const ingress = [network('ingress', { isIngress: true }), ...shop.slice(1)];
   expect(namesOf({ ingress }).resolve(client, 'web')).toBeUndefined();
-  expect(namesOf({ shop }).mayAskOutside(client)).toBe(true);
+  expect(namesOf({ shop }).mayResolveExternal(client)).toBe(true);
   const back = [network('back', { isInternal: true }), task('me', 1, client)];
-  expect(namesOf({ back }).mayAskOutside(client)).toBe(false);
-  expect(namesOf({ back, shop }).mayAskOutside(client)).toBe(true);
+  expect(namesOf({ back }).mayResolveExternal(client)).toBe(false);
+  expect(namesOf({ back, shop }).mayResolveExternal(client)).toBe(true);
 });
 
 test('on a network with IPv6, names lead to addresses of both families, and back', () => {

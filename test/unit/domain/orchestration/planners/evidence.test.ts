@@ -3,12 +3,12 @@ import {
   assignmentChanges,
   assignmentOf,
   assignmentsOf,
-  keptAssignmentOf,
+  evidenceAssignmentOf,
 } from '../../../../../domain/orchestration/sessions/assignments.ts';
 import { imagesInUse } from '../../../../../domain/orchestration/images/in-use.ts';
 import type { Task } from '../../../../../domain/model/objects.ts';
 import { patchNode, patchOf } from '../../../../../domain/store/changes.ts';
-import { tasksWithKept } from '../../../../../domain/store/evidence.ts';
+import { tasksWithEvidence } from '../../../../../domain/store/evidence.ts';
 import { range } from '../../../../support/tier.ts';
 import { clusterOf, forever, randomOf, replicas, type SpecPatch, type World } from './world.ts';
 
@@ -222,21 +222,21 @@ test('it stays assigned to its own node only, which gets no secrets for it', () 
   const first = crash(world);
   const { store } = world;
   expect(assignmentsOf(store, 'n1')).toContain(first);
-  expect(keptAssignmentOf(store, 'n1', first)?.isEvidence).toBe(true);
-  expect(keptAssignmentOf(store, 'n2', first)).toBeUndefined();
+  expect(evidenceAssignmentOf(store, 'n1', first)?.isEvidence).toBe(true);
+  expect(evidenceAssignmentOf(store, 'n2', first)).toBeUndefined();
   expect(assignmentOf(store, 'n1', first)).toBeUndefined();
   const told: string[] = [];
   world.onApplied = (applied) => told.push(...(assignmentChanges(applied).get('n1') ?? []));
   world.run(7 * day);
   expect(told).toEqual([first]);
-  expect(keptAssignmentOf(store, 'n1', first)).toBeUndefined();
+  expect(evidenceAssignmentOf(store, 'n1', first)).toBeUndefined();
 });
 
 test('a plan that is cut after any change loses nothing, and lists no task twice', () => {
   const world = started();
   world.cut = () => 1;
   world.onApplied = () => {
-    const ids = tasksWithKept(world.store, 'web').map(({ id }) => id);
+    const ids = tasksWithEvidence(world.store, 'web').map(({ id }) => id);
     expect(ids).toEqual([...new Set(ids)]);
   };
   const first = crash(world);

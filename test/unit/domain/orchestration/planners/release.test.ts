@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { checked } from '../../../../../domain/orchestration/planners/update-check.ts';
+import { recordCheckResult } from '../../../../../domain/orchestration/planners/update-check.ts';
 import type { ServiceSpec } from '../../../../../domain/model/spec.ts';
 import { config, images, started, status } from './rollout.ts';
 import { type Fate, forever, type World } from './world.ts';
@@ -133,7 +133,9 @@ describe('an address that is checked', () => {
       ...config({ Parallelism: 0, FailureAction: action }),
     });
   const answer = (world: World, error?: string) =>
-    world.apply(checked(world.store, 'web', world.service('web').specVersion, error, world.now));
+    world.apply(
+      recordCheckResult(world.store, 'web', world.service('web').specVersion, error, world.now),
+    );
 
   test('lets the update go beyond its first task', () => {
     const world = withCheck(4);
@@ -196,7 +198,7 @@ describe('an address that is checked', () => {
     world.run(minute);
     const { specVersion } = world.service('web');
     world.update('web', { image: 'app:3' });
-    expect(checked(world.store, 'web', specVersion, undefined, world.now)).toEqual([]);
-    expect(checked(world.store, 'gone', 1, undefined, world.now)).toEqual([]);
+    expect(recordCheckResult(world.store, 'web', specVersion, undefined, world.now)).toEqual([]);
+    expect(recordCheckResult(world.store, 'gone', 1, undefined, world.now)).toEqual([]);
   });
 });

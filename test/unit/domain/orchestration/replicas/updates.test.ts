@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { reasonText } from '../../../../../domain/model/reason.ts';
-import { checked } from '../../../../../domain/orchestration/planners/update-check.ts';
+import { recordCheckResult } from '../../../../../domain/orchestration/planners/update-check.ts';
 import { serviceReasons } from '../../../../../domain/orchestration/planners/reasons.ts';
 import { patchOf } from '../../../../../domain/store/changes.ts';
 import { seconds } from '../planners/world.ts';
@@ -202,7 +202,7 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
     db.run(30_000);
     expect(db.running).toBe('good:2 good:1 good:1');
     const { id, specVersion } = db.service(1);
-    db.world.apply(checked(db.world.store, id, specVersion, undefined, db.world.now));
+    db.world.apply(recordCheckResult(db.world.store, id, specVersion, undefined, db.world.now));
     db.run(5_000);
     expect(db.running).toBe('good:2 good:2 good:1');
   });

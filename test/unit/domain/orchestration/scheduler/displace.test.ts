@@ -203,7 +203,7 @@ test('more nodes than are looked at in one pass make room, one after the other',
   const label = (priority: number) => ({
     serviceLabels: { 'natswarm.priority': String(priority) },
   });
-  const nodes = limits.roomOffersMax + 10;
+  const nodes = limits.preemptionCandidatesMax + 10;
   for (let n = 0; n < nodes; n++) {
     cluster.node(`n${n}`, { memory: 100 });
     cluster.running('agent', `n${n}`, label(0));

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import {
-  engineHeard,
-  isNews,
+  engineStatusChanges,
+  isEngineStatusChange,
   nodeHello,
 } from '../../../../../domain/orchestration/sessions/engine-status.ts';
 import { nodeLeft, nodesSilent } from '../../../../../domain/orchestration/sessions/node-status.ts';
@@ -21,7 +21,7 @@ function build(nodes = 3, patch: Parameters<World['create']>[1] = {}) {
   const node = (id = 'n1'): Node => world.store.node(id) as Node;
   /** What the node says of its engine, with a heartbeat. */
   const hear = (said: typeof trouble | undefined, id = 'n1'): void =>
-    world.apply(engineHeard(world.store, id, said, world.now));
+    world.apply(engineStatusChanges(world.store, id, said, world.now));
   const hello = (said?: typeof trouble, id = 'n1'): void => {
     const { description } = node(id);
     if (description !== undefined)
@@ -39,7 +39,9 @@ test('a node whose engine is away is down with the error, keeps its tasks, and i
   hear(trouble);
   expect(node().status).toMatchObject({ state: 'down', message: trouble.error });
   expect(node()).toMatchObject({ engineAwaySince: world.now, heldUntil: world.now + graceMs });
-  expect(engineHeard(world.store, 'n1', { ...trouble, error: 'again' }, world.now)).toEqual([]);
+  expect(engineStatusChanges(world.store, 'n1', { ...trouble, error: 'again' }, world.now)).toEqual(
+    [],
+  );
   world.run(graceMs - 1);
   expect(world.tasks('web')).toEqual(before);
   hear(undefined);
@@ -164,8 +166,8 @@ test('when it falls silent, too, its tasks are lost with it, and it is as any si
   expect(node().engineAwaySince ?? node().heldUntil).toBeUndefined();
   expect(elsewhere()).toHaveLength(3);
   expect(nodesSilent(world.store, ['n1'], world.now, nobody)).toEqual([]);
-  expect(engineHeard(world.store, 'n1', trouble, world.now)).toEqual([]);
-  expect(engineHeard(world.store, 'n1', undefined, world.now)).toEqual([]);
+  expect(engineStatusChanges(world.store, 'n1', trouble, world.now)).toEqual([]);
+  expect(engineStatusChanges(world.store, 'n1', undefined, world.now)).toEqual([]);
 });
 
 test('what was given up is not held when most nodes fall silent with it', () => {
@@ -197,10 +199,10 @@ test('an engine that goes away again and again: the node rests when it is back',
 
 test('a heartbeat has something to say only where the store says otherwise', () => {
   const { world, node, hear } = build();
-  expect(isNews(node(), undefined)).toBe(false);
-  expect(isNews(node(), trouble)).toBe(true);
+  expect(isEngineStatusChange(node(), undefined)).toBe(false);
+  expect(isEngineStatusChange(node(), trouble)).toBe(true);
   hear(trouble);
-  expect(isNews(node(), trouble)).toBe(false);
-  expect(isNews(node(), undefined)).toBe(true);
-  expect(engineHeard(world.store, 'n9', trouble, world.now)).toEqual([]);
+  expect(isEngineStatusChange(node(), trouble)).toBe(false);
+  expect(isEngineStatusChange(node(), undefined)).toBe(true);
+  expect(engineStatusChanges(world.store, 'n9', trouble, world.now)).toEqual([]);
 });

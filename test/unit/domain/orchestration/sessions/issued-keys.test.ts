@@ -2,15 +2,15 @@ import { expect, test } from '@jest/globals';
 import {
   issuedKeys,
   keysAfterRenewal,
-  keysAfterReturn,
-  refuseFormer,
+  keysAfterRejoin,
+  refuseSupersededKey,
 } from '../../../../../domain/orchestration/sessions/issued-keys.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import type { IssuedKey } from '../../../../../domain/model/issued-key.ts';
 import type { Node } from '../../../../../domain/model/objects.ts';
 
 const start = 1_700_000_000_000;
-const kept = limits.issuedKeyKeptMs;
+const kept = limits.issuedKeyRetentionMs;
 const nodeWith = (keys: readonly IssuedKey[] | undefined, told?: string): Node =>
   ({
     id: 'n',
@@ -71,49 +71,49 @@ test('one that asks for ever more keys gets no more, and displaces none', () => 
 
 test('a return spends the key on one new key, which is given again and is the only one', () => {
   const node = nodeWith([{ key: 'evil', seenAt: start }, first]);
-  const keys = keysAfterReturn(node, 'k1', 'k0', start);
+  const keys = keysAfterRejoin(node, 'k1', 'k0', start);
   expect(keys?.map(({ key, spentOn }) => [key, spentOn])).toEqual([
     ['k0', 'k1'],
     ['k1', undefined],
   ]);
   const back = nodeWith(keys);
-  expect(keysAfterReturn(back, 'k1', 'k0', start + 1)).toBeUndefined();
+  expect(keysAfterRejoin(back, 'k1', 'k0', start + 1)).toBeUndefined();
   const spent = /has already used this key/;
-  expect(() => keysAfterReturn(back, 'k2', 'k0', start + 1)).toThrow(spent);
-  expect(() => keysAfterReturn(back, 'k0', 'k1', start + 1)).toThrow(spent);
+  expect(() => keysAfterRejoin(back, 'k2', 'k0', start + 1)).toThrow(spent);
+  expect(() => keysAfterRejoin(back, 'k0', 'k1', start + 1)).toThrow(spent);
   expect(() => keysAfterRenewal(back, 'k2', 'k0', start + 1)).toThrow(spent);
-  expect(() => keysAfterReturn(back, 'k1', 'evil', start + 1)).toThrow(/no such node/);
+  expect(() => keysAfterRejoin(back, 'k1', 'evil', start + 1)).toThrow(/no such node/);
   // the next return is by the new key, and as good
-  const again = nodeWith(keysAfterReturn(back, 'k2', 'k1', start + 2));
-  expect(() => keysAfterReturn(again, 'k1', 'k0', start + 3)).toThrow(/no such node/);
-  expect(keysAfterReturn(again, 'k2', 'k1', start + 3)).toBeUndefined();
+  const again = nodeWith(keysAfterRejoin(back, 'k2', 'k1', start + 2));
+  expect(() => keysAfterRejoin(again, 'k1', 'k0', start + 3)).toThrow(/no such node/);
+  expect(keysAfterRejoin(again, 'k2', 'k1', start + 3)).toBeUndefined();
 });
 
 test('no node comes back for the key that it has', () => {
-  expect(() => keysAfterReturn(nodeWith([first]), 'k0', 'k0', start)).toThrow(/must differ/);
+  expect(() => keysAfterRejoin(nodeWith([first]), 'k0', 'k0', start)).toThrow(/must differ/);
 });
 
 test('what the answer to a return was for renews with the spent key, too, and keeps it spent', () => {
-  const back = nodeWith(keysAfterReturn(nodeWith([first]), 'k1', 'k0', start));
+  const back = nodeWith(keysAfterRejoin(nodeWith([first]), 'k1', 'k0', start));
   const node = after(back, [['k1', 'k0', start + kept]]);
   expect(issuedKeys(node).find(({ key }) => key === 'k0')?.spentOn).toBe('k1');
 });
 
 test('what was said to a version of before is good until the node has shown a key', () => {
   const node = nodeWith(undefined, 'told');
-  expect(keysAfterReturn(node, 'k1', 'told', start)?.map(({ key }) => key)).toEqual(['told', 'k1']);
+  expect(keysAfterRejoin(node, 'k1', 'told', start)?.map(({ key }) => key)).toEqual(['told', 'k1']);
   const seen = nodeWith(keysAfterRenewal(node, 'k0', undefined, start), 'other');
   expect(names(seen)).toEqual(['k0']);
-  expect(() => keysAfterReturn(seen, 'k1', 'told', start)).toThrow(/no such node/);
+  expect(() => keysAfterRejoin(seen, 'k1', 'told', start)).toThrow(/no such node/);
 });
 
 test('a join is answered again until the node has gone on to another key', () => {
-  expect(() => refuseFormer(nodeWith([first]), 'k0')).not.toThrow();
-  expect(() => refuseFormer(nodeWith(undefined), 'k0')).not.toThrow();
+  expect(() => refuseSupersededKey(nodeWith([first]), 'k0')).not.toThrow();
+  expect(() => refuseSupersededKey(nodeWith(undefined), 'k0')).not.toThrow();
   const renewed = after(nodeWith([first]), [['k1', 'k0', start]]);
-  expect(() => refuseFormer(renewed, 'k0')).not.toThrow();
+  expect(() => refuseSupersededKey(renewed, 'k0')).not.toThrow();
   const gone = after(renewed, [['k2', 'k1', start + kept]]);
-  const returned = nodeWith(keysAfterReturn(renewed, 'k2', 'k0', start));
+  const returned = nodeWith(keysAfterRejoin(renewed, 'k2', 'k0', start));
   for (const node of [gone, returned])
-    expect(() => refuseFormer(node, 'k0')).toThrow(/in the cluster with another key/);
+    expect(() => refuseSupersededKey(node, 'k0')).toThrow(/in the cluster with another key/);
 });

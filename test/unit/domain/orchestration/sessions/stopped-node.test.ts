@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { isAnswer } from '../../../../../domain/orchestration/sessions/stopped-node.ts';
+import { hasTargetResponded } from '../../../../../domain/orchestration/sessions/stopped-node.ts';
 import { reasonByText } from '../../../../../domain/common/fault-reasons.ts';
 
 test.each([
@@ -10,5 +10,5 @@ test.each([
   ['nsenter: cannot open /run/docker/netns/1f: No such file or directory', undefined],
   ['spawn nsenter EAGAIN', undefined],
 ])('a probe that fails with "%s" shows that its target answers: %s', (error, answers) => {
-  expect(isAnswer({ message: error, reason: reasonByText(error) })).toBe(answers);
+  expect(hasTargetResponded({ message: error, reason: reasonByText(error) })).toBe(answers);
 });

@@ -7,7 +7,7 @@ import { limits } from '../../../../../domain/common/limits.ts';
 import type { VolumeHome } from '../../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import { newCopy, putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
-import { measured } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import { planMeasurement } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { Disks } from '../../../../sim/combination/disks.ts';
 import { range } from '../../../../support/tier.ts';
 import {
@@ -84,7 +84,7 @@ describe('after the removal of the service and of its volume', () => {
   const expected = (name: string): unknown =>
     [...world.store.tasksOfService(name)][0]?.localVolumes;
   const measureAfter = (ms: number): unknown =>
-    world.apply(measured(world.store, home(), () => undefined, world.now + ms));
+    world.apply(planMeasurement(world.store, home(), () => undefined, world.now + ms));
 
   beforeEach(async () => {
     world.send('service.remove', { id: 'db' });
@@ -104,9 +104,9 @@ describe('after the removal of the service and of its volume', () => {
 
   test('only the mark stays, and that expires too', () => {
     world.apply([putHome({ ...home(), backup: { warning: 'old' } })]);
-    measureAfter(limits.emptyHomeKeptMs + 1);
+    measureAfter(limits.emptyHomeRetentionMs + 1);
     expect([home().wasDeleted, shown().Warnings]).toEqual([true, []]);
-    measureAfter(limits.deletedHomeKeptMs + 1);
+    measureAfter(limits.deletedHomeRetentionMs + 1);
     expect(home()).toBeUndefined();
   });
 
@@ -114,7 +114,7 @@ describe('after the removal of the service and of its volume', () => {
     world.apply(
       range(0, limits.volumeHomesMax / 2).map((n) => putHome({ id: `v${n}`, copies: [] })),
     );
-    measureAfter(limits.emptyHomeKeptMs + 1);
+    measureAfter(limits.emptyHomeRetentionMs + 1);
     expect(home()).toBeUndefined();
   });
 });

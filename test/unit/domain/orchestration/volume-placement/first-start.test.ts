@@ -6,7 +6,7 @@ import type { Task, TaskStatus } from '../../../../../domain/model/objects.ts';
 import type { Mount } from '../../../../../domain/model/spec.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
 import { patchOf } from '../../../../../domain/store/changes.ts';
-import { measured } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import { planMeasurement } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { forever, replicas, type SpecPatch } from '../planners/world.ts';
 import {
   adopt,
@@ -150,7 +150,7 @@ describe('data that no task has written', () => {
     world.run(60_000);
     const kindsAt = (size: number): readonly string[] => {
       const home = world.store.get('home', 'data')!;
-      world.apply(measured(world.store, home, () => ({ size, isEmpty: false }), world.now));
+      world.apply(planMeasurement(world.store, home, () => ({ size, isEmpty: false }), world.now));
       return problems({ view: world.store }, world.now).map(({ kind }) => kind);
     };
     expect([kindsAt(8_192), kindsAt(8_192)]).toEqual([[], []]);

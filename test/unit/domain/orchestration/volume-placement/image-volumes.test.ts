@@ -17,7 +17,7 @@ import { clusterDefaults } from '../../../../../domain/spec/cluster.ts';
 import { dataKindOf } from '../../../../../domain/spec/data-paths.ts';
 import { anonymousPathOf, anonymousVolumeName } from '../../../../../domain/spec/labels/volume.ts';
 import { patchOf } from '../../../../../domain/store/changes.ts';
-import { measured } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import { planMeasurement } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { forever, replicas, type SpecPatch } from '../planners/world.ts';
 import {
   create,
@@ -223,7 +223,7 @@ describe('a database’s image whose volume is empty', () => {
   function measure(isEmpty: boolean, more: Partial<Observation> = {}): void {
     const home = world.store.get('home', nameAt(pgData))!;
     const report = () => ({ size: 4_096, dataId: 'a', isEmpty, ...more });
-    world.apply(measured(world.store, home, report, world.now));
+    world.apply(planMeasurement(world.store, home, report, world.now));
   }
 
   function createClient(): void {
@@ -358,7 +358,12 @@ describe('a container from before the upgrade', () => {
 
   const measureAsMissing = (): void =>
     world.apply(
-      measured(world.store, world.store.get('home', name)!, () => ({ size: 'missing' }), world.now),
+      planMeasurement(
+        world.store,
+        world.store.get('home', name)!,
+        () => ({ size: 'missing' }),
+        world.now,
+      ),
     );
 
   test('is pinned, although its node has no volume of that name yet', () => {

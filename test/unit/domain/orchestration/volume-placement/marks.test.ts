@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { localVolumeView } from '../../../../../api/view/local-volume.ts';
-import { storageAskFrom, storageReplies } from '../../../../../bus/storage-bodies.ts';
+import { storageRequestFrom, storageReplies } from '../../../../../bus/storage-bodies.ts';
 import { readAs } from '../../../../../bus/wire.ts';
 import { latestTime } from '../../../../../domain/model/volume-home.ts';
 import { problems } from '../../../../../domain/monitoring/problems/problems.ts';
@@ -297,7 +297,8 @@ test.each([
 ])('a malformed mark is no request, and counts as absent in a report (%#)', (damage) => {
   const good = { nodeId: 'n2', hostname: 'two', at: 1 };
   const read = (mark: object): readonly unknown[] => [
-    storageAskFrom({ ask: 'mark', term: { generation: 1, epoch: 1 }, volume: 'data', mark })?.ask,
+    storageRequestFrom({ ask: 'mark', term: { generation: 1, epoch: 1 }, volume: 'data', mark })
+      ?.ask,
     readAs(storageReplies.measure, { sizes: [1], contents: [{ mark }] })?.contents,
   ];
   expect(read(good)).toEqual(['mark', [{ mark: good }]]);

@@ -12,7 +12,7 @@ import { Balance } from '../../../../../domain/orchestration/scheduler/balance.t
 import { clusterDefaults } from '../../../../../domain/spec/cluster.ts';
 import { isWanted } from '../../../../../domain/common/task-state.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
-import { measured } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import { planMeasurement } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { volumeWarnings } from '../../../../../domain/volumes/discovery/warnings.ts';
 import { range } from '../../../../support/tier.ts';
 import { clusterOf, replicas, type SpecPatch, specOf, type World } from '../planners/world.ts';
@@ -242,7 +242,7 @@ test.each([false, true])(
     world.send('home.adopt', { id: 'data', node: 'n2' });
     world.lose('n2');
     world.apply(
-      measured(
+      planMeasurement(
         world.store,
         world.store.get('home', 'data')!,
         ({ nodeId }) => ({ size: nodeId === 'n3' ? 'shared' : 'unknown' }),

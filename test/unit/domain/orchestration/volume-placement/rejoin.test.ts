@@ -8,7 +8,7 @@ import { isNodeUp } from '../../../../../domain/store/lookups.ts';
 import { planRejoins } from '../../../../../domain/volumes/discovery/rejoin.ts';
 import { putHome } from '../../../../../domain/orchestration/volume-placement/copies.ts';
 import {
-  measured,
+  planMeasurement,
   type Reports,
 } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { replicas } from '../planners/world.ts';
@@ -34,7 +34,9 @@ function measure(reportOf: (nodeId: string) => Partial<Observation> = () => ({})
       ? { size: 4_096, isEmpty: false, dataId: nodeId, ...reportOf(nodeId) }
       : undefined;
   world.apply(planRejoins(store, [...store.list('home')], () => reports, now));
-  world.apply([...store.list('home')].flatMap((home) => measured(store, home, reports, now)));
+  world.apply(
+    [...store.list('home')].flatMap((home) => planMeasurement(store, home, reports, now)),
+  );
   world.run(60_000);
 }
 

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { Mount } from '../../../../../domain/model/spec.ts';
 import { stackLabel } from '../../../../../domain/spec/labels/stack.ts';
 import { anonymousVolumeName } from '../../../../../domain/spec/labels/volume.ts';
-import { measured } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
+import { planMeasurement } from '../../../../../domain/orchestration/volume-placement/sizes.ts';
 import { replicas, specOf } from '../planners/world.ts';
 import { bind, create, mounting, update, volume, world } from './unlabelled-db.ts';
 
@@ -56,7 +56,7 @@ test('a mount over a kept anonymous volume that has stayed empty gets no warning
   createPostgres();
   world.run(60_000);
   const report = () => ({ size: 4_096, dataId: 'a', isEmpty: true });
-  world.apply(measured(world.store, world.store.get('home', kept)!, report, world.now));
+  world.apply(planMeasurement(world.store, world.store.get('home', kept)!, report, world.now));
   expect(warnings([named('pg', pgData)])).toEqual([]);
 });
 

@@ -7,7 +7,7 @@ import {
   listedSnapshots,
   nextHistory,
   type StoredSnapshot,
-  surplusRemains,
+  surplusLeftovers,
 } from '../../../../../domain/volumes/backups/snapshots.ts';
 import { range } from '../../../../support/tier.ts';
 
@@ -171,8 +171,8 @@ describe('first passes', () => {
   });
 
   test('a backup that keeps failing keeps three of them, and every good snapshot', () => {
-    expect(surplusRemains(stored, 'initial')).toEqual(['b']);
-    expect(surplusRemains(stored, 'other')).toEqual([]);
+    expect(surplusLeftovers(stored, 'initial')).toEqual(['b']);
+    expect(surplusLeftovers(stored, 'other')).toEqual([]);
   });
 
   test('a good backup keeps only its own', () => {

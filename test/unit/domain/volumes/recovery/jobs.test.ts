@@ -2,7 +2,10 @@ import { describe, expect, test } from '@jest/globals';
 import { nextRun } from '../../../../../actors/manager/leader/next-run.ts';
 import { type Recovery, recoveryOf } from '../../../../../domain/model/recovery.ts';
 import { specDifference } from '../../../../../domain/orchestration/planners/dirty.ts';
-import { recoveryFileIn, recoveryFileText } from '../../../../../domain/volumes/recovery/file.ts';
+import {
+  parseRecoveryFile,
+  recoveryFileText,
+} from '../../../../../domain/volumes/recovery/file.ts';
 import { planStateRun, stateRunEnded } from '../../../../../domain/volumes/recovery/state-runs.ts';
 import { isBad } from '../../../../../domain/monitoring/problems/recovery-status.ts';
 import { backupPlanOf, volumesSavedBy } from '../../../../../domain/spec/labels/backup.ts';
@@ -351,7 +354,7 @@ describe('the recovery file', () => {
   const text = recoveryFileText(file);
 
   test('it is read as it was written, also with a byte order mark and CRLF', () => {
-    expect(recoveryFileIn(`\uFEFF${text.replaceAll('\n', '\r\n')}`)).toEqual(file);
+    expect(parseRecoveryFile(`\uFEFF${text.replaceAll('\n', '\r\n')}`)).toEqual(file);
   });
 
   test.each([
@@ -360,6 +363,6 @@ describe('the recovery file', () => {
     [text.replace('"r"', '"../other"'), '"repositoryId"'],
     [text.replace('a+/b', 'a\\nRESTIC_REPOSITORY=/'), '"stateKey"'],
   ])('a damaged one is refused (%#)', (given, error) => {
-    expect(() => recoveryFileIn(given)).toThrow(error);
+    expect(() => parseRecoveryFile(given)).toThrow(error);
   });
 });

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { recoveryFileIn, recoveryFileText } from '../../../../../domain/volumes/recovery/file.ts';
+import {
+  parseRecoveryFile,
+  recoveryFileText,
+} from '../../../../../domain/volumes/recovery/file.ts';
 import {
   passwordWarning,
   stateRepository,
@@ -51,5 +54,5 @@ test.each<[string, Uint8Array | string]>([
   ['no-break spaces', text.replaceAll(/^ +|(?<=":) /gm, '\u00a0')],
   ['a Markdown fence', `My swarm {prod}:\n\n\`\`\`json\n${text}\`\`\`\nsaved by {me}`],
 ])('a recovery file in %s is read', (_, content) => {
-  expect(recoveryFileIn(content)).toEqual(file);
+  expect(parseRecoveryFile(content)).toEqual(file);
 });

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import { nextRun } from '../../../../../actors/manager/leader/next-run.ts';
-import { storageAskFrom } from '../../../../../bus/storage-bodies.ts';
+import { storageRequestFrom } from '../../../../../bus/storage-bodies.ts';
 import type { Service } from '../../../../../domain/model/objects.ts';
 import type { Labels } from '../../../../../domain/model/spec.ts';
 import {
   followVerification,
-  hasRoom,
+  hasFreeSpace,
   mayBeginVerification,
   nextVerification,
 } from '../../../../../domain/volumes/recovery/verification.ts';
@@ -161,7 +161,7 @@ test('scheduled ones are weekly, and run one at a time', () => {
 });
 
 test('a copy must not fill the disk', () => {
-  expect([8e9, 8.6e9].map((bytes) => hasRoom({ free: 10e9, size: 100e9 }, bytes))).toEqual([
+  expect([8e9, 8.6e9].map((bytes) => hasFreeSpace({ free: 10e9, size: 100e9 }, bytes))).toEqual([
     true,
     false,
   ]);
@@ -209,6 +209,6 @@ test.each([
     image: { reference: 'a', key: 'a'.repeat(64) },
   };
   const ask = { ask: 'run', term: { generation: 1, epoch: 1 }, volume: 'v', key: 'k' };
-  expect(storageAskFrom({ ...ask, job })).toBeDefined();
-  expect(storageAskFrom({ ...ask, job: { ...job, ...fields } })).toBeUndefined();
+  expect(storageRequestFrom({ ...ask, job })).toBeDefined();
+  expect(storageRequestFrom({ ...ask, job: { ...job, ...fields } })).toBeUndefined();
 });

@@ -53,7 +53,7 @@ function build(answers: Readonly<Record<string, unknown>>) {
   const images = new ImageSources({ bus: hub.connect(), clock, replica });
   const ask = async (nodeId: string, body: unknown): Promise<unknown> => {
     const answer = new Promise((reply) => {
-      void images.answer({ subject: subjects.agent(nodeId, 'image'), body, reply });
+      void images.handle({ subject: subjects.agent(nodeId, 'image'), body, reply });
     });
     const reply = sourcesReplyFrom(await settleOn(clock, answer));
     return reply?.ok === true ? reply.sources.map(({ name }) => name) : reply?.error.code;

@@ -37,7 +37,7 @@ function build() {
     replica: { store: world.store, watch: () => () => undefined },
     committer: { propose, now: () => world.now },
     mayServe: () => leads.mayServe,
-    room: () => 'enough' as const,
+    diskSpace: () => 'enough' as const,
     onHello: () => undefined,
     report: () => undefined,
   };

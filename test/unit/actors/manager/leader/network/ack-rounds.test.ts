@@ -12,7 +12,7 @@ function build(isHeard = (): boolean => true) {
     void told.push(`${clock.now() - start} ${what} ${[...nodeIds].join()}`);
   const rounds = new AckRounds({
     clock,
-    again: (nodeIds) => note('again', nodeIds),
+    resend: (nodeIds) => note('again', nodeIds),
     giveUp: (nodeIds) => {
       if (isHeard()) note('missing', nodeIds);
       return isHeard();

@@ -35,7 +35,7 @@ test('only a node that runs the proxy gets keys, and none gets the account’s k
     registry: new Registry(),
     replica: { store: world.store, watch: () => () => undefined },
     report: () => undefined,
-    room: () => 'enough',
+    diskSpace: () => 'enough',
     term: { generation: 1, epoch: 1 },
   }).run(end.signal);
   const ask = (

@@ -2,8 +2,8 @@ import { expect, test } from '@jest/globals';
 import { predecessorsOf } from '../../../../../../actors/manager/leader/reconcile/predecessors.ts';
 import {
   predecessorServicesMax,
-  type StorageAsk,
-  storageAskFrom,
+  type StorageRequest,
+  storageRequestFrom,
 } from '../../../../../../bus/storage-bodies.ts';
 import { clusterOf, specOf } from '../../../../domain/orchestration/planners/world.ts';
 
@@ -14,9 +14,9 @@ function swarmWith(reply: () => object) {
   const world = clusterOf(1);
   const task = { ContainerSpec: { Image: 'db:1', StopGracePeriod: 60e9 } };
   world.send('service.create', { spec: specOf('db', { task }) }, { newId: () => 'db' });
-  const requests: (StorageAsk | undefined)[] = [];
+  const requests: (StorageRequest | undefined)[] = [];
   const request = async (_subject: string, body: unknown): Promise<object> => {
-    const read = storageAskFrom(body);
+    const read = storageRequestFrom(body);
     requests.push(read);
     return { ok: true, ...(read?.ask === 'predecessors' ? reply() : { isDone: true }) };
   };

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { type ProbeAnswer, ProbeHandler } from '../../../../../../actors/agent/probe-handler.ts';
+import { type ProbeResponse, ProbeHandler } from '../../../../../../actors/agent/probe-handler.ts';
 import type { Committer } from '../../../../../../actors/manager/leader/committer.ts';
 import { UpdateChecks } from '../../../../../../actors/manager/leader/reconcile/update-checks.ts';
 import type { BusMessage } from '../../../../../../bus/ports.ts';
@@ -13,12 +13,12 @@ import { World } from '../../../../domain/orchestration/planners/world.ts';
 const url = 'http://:80/healthz';
 
 /** A service of two tasks, whose update waits for the address. */
-function build(probe: (taskId: string) => Promise<Partial<ProbeAnswer>>) {
+function build(probe: (taskId: string) => Promise<Partial<ProbeResponse>>) {
   const world = new World(1);
   const clock = new VirtualClock();
   const hub = new MemoryHub(clock);
   const handler = new ProbeHandler(async (id) => ({ status: 200, text: '', ...(await probe(id)) }));
-  hub.connect().subscribe(subjects.node('n1', 'probe'), (message) => void handler.answer(message));
+  hub.connect().subscribe(subjects.node('n1', 'probe'), (message) => void handler.handle(message));
   const propose: Committer['propose'] = async (decide) => {
     const { changes, result } = decide(world.store, world.ctx());
     world.apply(changes);
@@ -69,7 +69,7 @@ test('a node refuses other requests, and more than it may make at a time', async
   });
   const handler = new ProbeHandler(() => ended.then(() => ({ status: 200, text: '' })));
   const ask = (body: unknown) =>
-    new Promise((reply: NonNullable<BusMessage['reply']>) => void handler.answer({ body, reply }));
+    new Promise((reply: NonNullable<BusMessage['reply']>) => void handler.handle({ body, reply }));
   for (const bad of [
     'ftp://a/',
     'http://:0/',

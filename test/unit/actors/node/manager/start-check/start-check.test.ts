@@ -10,10 +10,10 @@ test('a manager whose disk was rolled back ends its server though the disk does 
   const place = { nodeId: 'm1', generation: 1, form: 'several' } as const;
   const starts = new Starts(
     {
-      beside: () => ({ starts: [{ number: 3, id: 'aa' }], count: 3, step: 0 }),
-      writeBeside: () => Promise.reject(new Error('EIO: i/o error, write')),
+      readStartFile: () => ({ starts: [{ number: 3, id: 'aa' }], count: 3, step: 0 }),
+      writeStartFile: () => Promise.reject(new Error('EIO: i/o error, write')),
       hasStore: () => true,
-      inStore: () => Promise.resolve(undefined),
+      readFromStore: () => Promise.resolve(undefined),
       writeInStore: () => Promise.resolve(),
     },
     () => 'bb',
@@ -31,7 +31,7 @@ test('a manager whose disk was rolled back ends its server though the disk does 
     { leave: () => Promise.resolve(false) },
     (event) => events.push(event),
   );
-  const answer = await check.hear('m2', { ...told, seen: { number: 7, id: 'cc', kept: 0 } });
+  const answer = await check.handle('m2', { ...told, seen: { number: 7, id: 'cc', kept: 0 } });
   expect(answer).toMatchObject({ ending: true });
   await new Promise(setImmediate);
   expect(events).toEqual(['disk_rolled_back', 'hold_not_kept', 'restart']);

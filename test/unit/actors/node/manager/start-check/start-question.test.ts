@@ -1,16 +1,16 @@
 import { describe, expect, test } from '@jest/globals';
 import {
-  type AskingPorts,
-  askOthers,
-  type HearingPorts,
-  hearStart,
+  type StartQueryPorts,
+  queryOthers,
+  type StartHandlerPorts,
+  handleStart,
 } from '../../../../../../actors/node/manager/start-check/start-check.ts';
-import type { StartAnswer, StartTold } from '../../../../../../bus/bodies.ts';
+import type { StartCheckResponse, StartCheckRequest } from '../../../../../../bus/bodies.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
 import { settleOn } from '../../../../../support/virtual-time.ts';
 
 const start = (number: number, id = `a${number}`) => ({ number, id });
-const told: StartTold = {
+const told: StartCheckRequest = {
   generation: 2,
   fresh: false,
   managers: 3,
@@ -19,17 +19,17 @@ const told: StartTold = {
   hash: 'ff',
 };
 
-async function hear(what: Partial<StartTold>, ports: Partial<HearingPorts> = {}) {
+async function hear(what: Partial<StartCheckRequest>, ports: Partial<StartHandlerPorts> = {}) {
   const noted: unknown[] = [];
   const ended: string[] = [];
-  const answer = await hearStart(
+  const answer = await handleStart(
     { ...told, ...what },
     {
       seen: undefined,
       note: (mark) => Promise.resolve(void noted.push(mark)),
       managers: 3,
       own: { generation: 2, starts: [start(7)], kept: 20 },
-      hasGoneOn: () => false,
+      hasHadQuorum: () => false,
       onOlder: (why) => ended.push(why),
       isOnLog: () => Promise.resolve(undefined),
       ...ports,
@@ -65,13 +65,13 @@ describe('who is told of a start', () => {
   test('but not once the cluster has gone on with him', async () => {
     const { answer, ended } = await hear(
       { seen: { ...start(9), kept: 9 } },
-      { hasGoneOn: () => true },
+      { hasHadQuorum: () => true },
     );
     expect([answer.ending, ended]).toEqual([undefined, []]);
   });
 });
 
-type Says = Omit<StartAnswer, 'managers'>;
+type Says = Omit<StartCheckResponse, 'managers'>;
 /** Others by name, each with what it answers in turn; undefined: never. */
 async function ask(
   answers: Readonly<Record<string, readonly (Says | undefined)[]>>,
@@ -80,13 +80,13 @@ async function ask(
   const clock = new VirtualClock();
   const asked: string[] = [];
   const numbers: number[] = [];
-  const ports: AskingPorts<string> = {
+  const ports: StartQueryPorts<string> = {
     others: () => Object.keys(answers),
-    told: () => told,
+    announcement: () => told,
     isFresh: false,
     isEmpty: false,
     ...disk,
-    ask: (other, _, scope) => {
+    send: (other, _, scope) => {
       const turn = asked.filter((name) => name === other).length;
       asked.push(other);
       const answer = answers[other]?.[Math.min(turn, (answers[other]?.length ?? 1) - 1)];
@@ -98,7 +98,7 @@ async function ask(
     renumber: (above) => Promise.resolve(void numbers.push(above)),
     clock,
   };
-  const verdict = await settleOn(clock, askOthers(ports, new AbortController().signal));
+  const verdict = await settleOn(clock, queryOthers(ports, new AbortController().signal));
   return { verdict, asked, numbers, ms: clock.now() };
 }
 

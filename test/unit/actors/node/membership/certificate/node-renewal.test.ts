@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import {
-  complaintOf,
+  expiryWarningOf,
   renewalPart,
 } from '../../../../../../actors/node/membership/certificate/node-renewal.ts';
 import { renewalAddress } from '../../../../../../actors/node/membership/certificate/renewal.machine.ts';
@@ -69,7 +69,7 @@ function node({ notAfter: first = 90 * day, own = false } = {}) {
   );
   child.start();
   return {
-    complaint: () => complaintOf(held(), day),
+    complaint: () => expiryWarningOf(held(), day),
     end: (): void => void child.stop(),
     renew: (addr?: string) => registry.send(renewalAddress, { type: 'renew', addr }),
     does,

@@ -28,7 +28,7 @@ function handlerFor(role: Node['role'], wanted: Node['role']): ManagerJoinHandle
       certificateTools: () => ({ holder: () => ({ nodeId: node.id, pin: 'p', role: 'manager' }) }),
     },
   } as unknown as Own;
-  const startCheck = { hear: () => Promise.reject(new Error('no start here')) };
+  const startCheck = { handle: () => Promise.reject(new Error('no start here')) };
   return new ManagerJoinHandler(own, startCheck, () => undefined, new AbortController().signal);
 }
 

@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { firstOf, persist } from '../../../../../../actors/node/membership/join/joining.ts';
+import {
+  firstOf,
+  retryWhileUnavailable,
+} from '../../../../../../actors/node/membership/join/joining.ts';
 import { daemonFault } from '../../../../../../domain/common/errors.ts';
 import { runUntil } from '../../../../../../simulation/drive.ts';
 import { VirtualClock } from '../../../../../../simulation/virtual-clock.ts';
@@ -12,7 +15,7 @@ function tries(clock: VirtualClock, answer: (at: number) => Promise<string>) {
   const at: number[] = [];
   const failures: string[] = [];
   let outcome: unknown;
-  const ended = persist(
+  const ended = retryWhileUnavailable(
     () => {
       at.push(clock.now());
       return answer(clock.now());

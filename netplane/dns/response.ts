@@ -38,7 +38,7 @@ export type DnsResult =
  * @param order a random number in [0, 1), which rotates the addresses because most clients use the first
  * @returns undefined if the message is not a query
  */
-export function answer(
+export function resolveQuery(
   source: NameSource,
   client: string,
   bytes: Buffer,
@@ -76,10 +76,10 @@ export function answer(
 }
 
 /** Reports whether an upstream server's response confirms the name, that is, has no error code. */
-export const isKnown = (bytes: Buffer): boolean => (bytes.readUInt8(at.flags + 1) & 0xf) === 0;
+export const isKnown = (bytes: Buffer): boolean => (bytes.readUInt8(offsets.flags + 1) & 0xf) === 0;
 
 /** Returns the SERVFAIL response to a query, for when no upstream server could be reached. */
-export const failure = (bytes: Buffer): Buffer | undefined => {
+export const serverFailureResponse = (bytes: Buffer): Buffer | undefined => {
   const query = queryFrom(bytes);
   return query && response(query, [], rcode.serverFailure, 'tcp');
 };
@@ -103,15 +103,15 @@ const record = ({ name }: Question, type: 'A' | 'AAAA' | 'PTR', data: string): A
 });
 
 /** Offsets of flags, record counts (RFC 1035, 4.1.1) and the first name in a message. */
-const at = { flags: 2, answers: 6, additionals: 10, name: 12 } as const;
+const offsets = { flags: 2, answers: 6, additionals: 10, name: 12 } as const;
 /** A reference to the query's name, so that a record takes 16 bytes however long the name is (RFC 1035, 4.1.4). */
-const sameName = Buffer.from([0xc0, at.name]);
+const sameName = Buffer.from([0xc0, offsets.name]);
 const rootBytes = 1;
 
 const encodeRecord = (answer: Answer): Buffer =>
   Buffer.concat([
     sameName,
-    encode({ answers: [{ ...answer, name: '.' } as Answer] }).subarray(at.name + rootBytes),
+    encode({ answers: [{ ...answer, name: '.' } as Answer] }).subarray(offsets.name + rootBytes),
   ]);
 
 const ipv4Record = encodeRecord({ name: '.', type: 'A', ttl, data: '0.0.0.0' });
@@ -137,7 +137,7 @@ const edns = encode({
       options: [],
     },
   ],
-}).subarray(at.name);
+}).subarray(offsets.name);
 
 /** Encodes a response with as many records as fit, because some clients never retry a truncated query over TCP. */
 function response(
@@ -147,23 +147,23 @@ function response(
   transport: 'udp' | 'tcp',
 ): Buffer {
   const { id = 0, questions, additionals = [] } = query;
-  const asked = additionals.find((one) => one.type === 'OPT');
+  const ednsRecord = additionals.find((one) => one.type === 'OPT');
   const flags =
     dns.AUTHORITATIVE_ANSWER |
     dns.RECURSION_AVAILABLE |
     ((query.flags ?? 0) & dns.RECURSION_DESIRED) |
     code;
   const head = encode({ type: 'response', id, flags, questions });
-  const tail = asked === undefined ? [] : [edns];
-  const ofClient = Math.max(plainUdpBytesMax, asked?.udpPayloadSize ?? 0);
-  const room = transport === 'tcp' ? tcpBytesMax : Math.min(udpBytesMax, ofClient);
+  const tail = ednsRecord === undefined ? [] : [edns];
+  const ofClient = Math.max(plainUdpBytesMax, ednsRecord?.udpPayloadSize ?? 0);
+  const bytesMax = transport === 'tcp' ? tcpBytesMax : Math.min(udpBytesMax, ofClient);
   const records = answers.map(recordBytes);
   let length = head.length + edns.length * tail.length;
-  const sent = records.filter((record) => (length += record.length) <= room);
+  const sent = records.filter((record) => (length += record.length) <= bytesMax);
   if (sent.length < records.length)
-    head.writeUInt16BE(head.readUInt16BE(at.flags) | dns.TRUNCATED_RESPONSE, at.flags);
-  head.writeUInt16BE(sent.length, at.answers);
-  head.writeUInt16BE(tail.length, at.additionals);
+    head.writeUInt16BE(head.readUInt16BE(offsets.flags) | dns.TRUNCATED_RESPONSE, offsets.flags);
+  head.writeUInt16BE(sent.length, offsets.answers);
+  head.writeUInt16BE(tail.length, offsets.additionals);
   return Buffer.concat([head, ...sent, ...tail]);
 }
 

@@ -4,12 +4,12 @@ import { compact } from '../../domain/common/compact.ts';
 import { sameData } from '../../domain/common/same-data.ts';
 import type { KnownState, Problem } from '../../domain/monitoring/problems/problem.ts';
 import { problems } from '../../domain/monitoring/problems/problems.ts';
-import { loopKeyPrefix, type TroubleRow } from './rows.ts';
+import { loopKeyPrefix, type ProblemRow } from './rows.ts';
 
 /** Minimum pause between two checks, ms. */
 const everyMs = 1_000;
 /** The pause between two checks if the state has not changed, ms. Some problems depend only on time. */
-const calmMs = 5_000;
+const idlePauseMs = 5_000;
 /** Limit for the share of CPU time. */
 const shareMax = 0.005;
 const shareForNewReadersMax = 0.2;
@@ -20,14 +20,14 @@ export interface Numbered {
   readonly node: (id: string) => number | undefined;
 }
 
-type ProblemRows = Record<'troubles' | 'notices', readonly TroubleRow[]>;
+type ProblemRows = Record<'troubles' | 'notices', readonly ProblemRow[]>;
 
 /** Finds the swarm's problems for the dashboard stream, as often as its share of CPU time allows. */
-export class TroubleWatch {
+export class ProblemWatch {
   readonly #now: () => number;
   #rows: ProblemRows = { troubles: [], notices: [] };
-  #isOld = true;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #isStale = true;
+  #checkedAt = Number.NEGATIVE_INFINITY;
   #tookMs = 0;
 
   /** @param now ms; never goes back */
@@ -41,7 +41,7 @@ export class TroubleWatch {
 
   /** Called when the state has changed. */
   note(): void {
-    this.#isOld = true;
+    this.#isStale = true;
   }
 
   /**
@@ -50,33 +50,33 @@ export class TroubleWatch {
    */
   isDue(hasNewReader: boolean): boolean {
     const pauseMs =
-      hasNewReader && this.#isOld
+      hasNewReader && this.#isStale
         ? this.#tookMs / shareForNewReadersMax
-        : Math.max(this.#isOld ? everyMs : calmMs, this.#tookMs / shareMax);
-    return this.#now() - this.#lookedAt >= pauseMs;
+        : Math.max(this.#isStale ? everyMs : idlePauseMs, this.#tookMs / shareMax);
+    return this.#now() - this.#checkedAt >= pauseMs;
   }
 
   /**
    * Checks for problems. Returns the rows if they have changed.
    * @param wallNow ms
    */
-  look(state: KnownState, wallNow: number, numbers: Numbered): ProblemRows | undefined {
-    this.#isOld = false;
+  check(state: KnownState, wallNow: number, numbers: Numbered): ProblemRows | undefined {
+    this.#isStale = false;
     const began = this.#now();
-    const all = problems({ ...state, nextRun }, wallNow).map((one) => troubleRow(one, numbers));
+    const all = problems({ ...state, nextRun }, wallNow).map((one) => problemRow(one, numbers));
     const rows = {
       troubles: all.filter(({ severity }) => severity !== 'notice'),
       notices: all.filter(({ severity }) => severity === 'notice'),
     };
-    this.#lookedAt = this.#now();
-    this.#tookMs = this.#lookedAt - began;
+    this.#checkedAt = this.#now();
+    this.#tookMs = this.#checkedAt - began;
     if (sameData(rows, this.#rows)) return undefined;
     this.#rows = rows;
     return rows;
   }
 }
 
-export function troubleRow(problem: Problem, numbers: Numbered): TroubleRow {
+export function problemRow(problem: Problem, numbers: Numbered): ProblemRow {
   const { kind, severity, name, what, since, why, next, ids, stack, volume, remedy } = problem;
   const services = ids.flatMap((id) => numbers.service(id) ?? []);
   const nodes = ids.flatMap((id) => numbers.node(id) ?? []);

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { SwarmError } from '../../../sdk/errors.ts';
-import { KeptState } from '../../../sdk/kept-state.ts';
+import { PersistedState } from '../../../sdk/persisted-state.ts';
 import type { ClientLink } from '../../../sdk/link.ts';
 
 /** What the cluster keeps; the first answers are refusals. */
@@ -8,7 +8,7 @@ async function keeper(...refusals: readonly string[]) {
   const left = [...refusals];
   const kept: unknown[] = [];
   const failures: string[] = [];
-  const askAgain = (operation: string, { state }: { readonly state?: object }) => {
+  const requestWithRetry = (operation: string, { state }: { readonly state?: object }) => {
     if (operation === 'actor.kept') return Promise.resolve({ result: null });
     const code = left.shift();
     if (code !== undefined) return Promise.reject(new SwarmError(code, 'no'));
@@ -16,8 +16,11 @@ async function keeper(...refusals: readonly string[]) {
     return Promise.resolve({ result: {} });
   };
   const warnings: string[] = [];
-  const link = { askAgain, warn: (text: string) => warnings.push(text) } as unknown as ClientLink;
-  const state = await KeptState.load(link, 'a', (error) => failures.push(String(error)));
+  const link = {
+    requestWithRetry,
+    warn: (text: string) => warnings.push(text),
+  } as unknown as ClientLink;
+  const state = await PersistedState.load(link, 'a', (error) => failures.push(String(error)));
   return { state, kept, failures, warnings };
 }
 

@@ -1,4 +1,4 @@
-import type { NodeFigures } from '../api/metrics/ports.ts';
+import type { NodeMetrics } from '../api/metrics/ports.ts';
 import { renewBy } from '../domain/managers/ca/renewal.ts';
 import { compact } from '../domain/common/compact.ts';
 import type { CertificateTimes } from '../domain/monitoring/problems/problem.ts';
@@ -8,7 +8,7 @@ import { spaceOf } from '../storage/disk-space.ts';
 import type { NodeFiles } from './node/node-files.ts';
 
 /** Returns this node's metrics. Unavailable ones, such as certificate times outside a swarm, are omitted. */
-export async function nodeFigures(stateDir: string, files: NodeFiles): Promise<NodeFigures> {
+export async function readNodeMetrics(stateDir: string, files: NodeFiles): Promise<NodeMetrics> {
   const disk = await spaceOf(stateDir).catch(() => undefined);
   const certificates = certificateTimes(files);
   const leaderChanges = await readings.leaderChanges.now();

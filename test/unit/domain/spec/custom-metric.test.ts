@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { figureIn } from '../../../../domain/spec/figure.ts';
+import { metricValueIn } from '../../../../domain/spec/custom-metric.ts';
 
 test.each([
   ['42', 42],
@@ -12,7 +12,7 @@ test.each([
   ['0x10', undefined],
   ['{"load": 4}', undefined],
 ])('the answer %j means %p', (text, figure) => {
-  expect(figureIn(text, undefined)).toBe(figure);
+  expect(metricValueIn(text, undefined)).toBe(figure);
 });
 
 test('samples of a metric add up, whatever their labels', () => {
@@ -23,16 +23,16 @@ busy{path="/c"} 4.5 1700000000000
 busy_total 100
 other 1
 `;
-  expect(figureIn(text, 'busy')).toBe(7.5);
-  expect(figureIn(text, 'other')).toBe(1);
-  expect(figureIn(text, 'missing')).toBeUndefined();
-  expect(figureIn('busy +Inf\n', 'busy')).toBeUndefined();
+  expect(metricValueIn(text, 'busy')).toBe(7.5);
+  expect(metricValueIn(text, 'other')).toBe(1);
+  expect(metricValueIn(text, 'missing')).toBeUndefined();
+  expect(metricValueIn('busy +Inf\n', 'busy')).toBeUndefined();
 });
 
 test('a long response that is not a number is rejected without blocking the daemon', () => {
   const text = `${'1'.repeat(60_000)}x`;
   const before = process.cpuUsage();
-  expect(figureIn(text, undefined)).toBeUndefined();
-  expect(figureIn(`busy ${text}`, 'busy')).toBeUndefined();
+  expect(metricValueIn(text, undefined)).toBeUndefined();
+  expect(metricValueIn(`busy ${text}`, 'busy')).toBeUndefined();
   expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_000);
 });

@@ -14,7 +14,7 @@ export interface Fence {
 }
 
 /** Persists the state of one actor in the cluster. Only the newest value is sent, with a pause after each write. */
-export class KeptState {
+export class PersistedState {
   readonly #link: ClientLink;
   readonly #name: string;
   readonly #onFailure: ((error: unknown) => void) | undefined;
@@ -58,9 +58,9 @@ export class KeptState {
     name: string,
     onFailure?: (error: unknown) => void,
     fence?: Fence,
-  ): Promise<KeptState> {
-    const { result } = await link.askAgain('actor.kept', { id: name });
-    return new KeptState(link, name, (result as object | null) ?? undefined, onFailure, fence);
+  ): Promise<PersistedState> {
+    const { result } = await link.requestWithRetry('actor.kept', { id: name });
+    return new PersistedState(link, name, (result as object | null) ?? undefined, onFailure, fence);
   }
 
   get value(): object | undefined {
@@ -92,7 +92,7 @@ export class KeptState {
       const text = this.#text;
       try {
         const body = { id: this.#name, state: this.#value, holder: this.#holder };
-        await this.#link.askAgain('actor.keep', body, this.#givenUp.signal);
+        await this.#link.requestWithRetry('actor.keep', body, this.#givenUp.signal);
         this.#sent = text;
         this.#failure = undefined;
       } catch (error) {

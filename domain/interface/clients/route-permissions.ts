@@ -6,14 +6,14 @@ import { orderFor } from '../../proxy/certificates.ts';
 import type { Claim, Route } from '../../proxy/routes.ts';
 import type { View } from '../../store/view.ts';
 import { sendersOf } from '../../orchestration/sessions/client-identity.ts';
-import { mayRouteTo } from './rights.ts';
+import { mayRouteTo } from './permissions.ts';
 
 /**
  * Throws `PermissionDenied` if the sender may not add one of a service's new routes or certificates.
  * The service may keep those that it had: `own` are the claims of its new spec, and `old` those of its previous one.
  * @param sender The sender of the command. Only bus clients (`client NAME`) are limited.
  */
-export function checkRouteRights(
+export function checkRoutePermissions(
   view: View,
   sender: string | undefined,
   { own, old }: Readonly<Record<'own' | 'old', readonly Claim[]>>,
@@ -23,8 +23,8 @@ export function checkRouteRights(
   const senders = new Map(sendersOf(view, sender)?.map((one) => [one.spec.Allow.join(), one]));
   for (const client of senders.values()) {
     for (const claim of own) {
-      const had = old.find(({ key }) => key === claim.key);
-      checkClaim(client, claim, had, all.get(claim.host) ?? []);
+      const previous = old.find(({ key }) => key === claim.key);
+      checkClaim(client, claim, previous, all.get(claim.host) ?? []);
     }
     for (const id of new Set(own.map(({ secretId }) => secretId)))
       if (id && !old.some(({ secretId }) => secretId === id)) checkOverlap(view, client, id, all);
@@ -38,7 +38,7 @@ export function checkRouteRights(
 function checkClaim(
   client: Client,
   { host, path, secretId }: Claim,
-  had: Claim | undefined,
+  previous: Claim | undefined,
   routes: readonly Route[],
 ): void {
   const byLength = routes
@@ -46,11 +46,11 @@ function checkClaim(
     .toSorted((a, b) => a.path.length - b.path.length);
   const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
   const concerned = [
-    ...(had ? [] : covering ? [covering] : byLength),
-    ...(secretId === undefined || secretId === had?.secretId ? [] : byLength.slice(0, 1)),
+    ...(previous ? [] : covering ? [covering] : byLength),
+    ...(secretId === undefined || secretId === previous?.secretId ? [] : byLength.slice(0, 1)),
   ];
   if (concerned.every(({ service }) => mayRouteTo(client, service.spec))) return;
-  throw denied(client, had ? `change the certificate of ${host}` : `claim ${host}${path}`);
+  throw denied(client, previous ? `change the certificate of ${host}` : `claim ${host}${path}`);
 }
 
 /**

@@ -18,7 +18,7 @@ import { rangeFindings } from './ranges.ts';
 
 // The checks of `natswarm doctor` that probe other nodes: their ports, clocks and path MTU.
 
-const patienceMs = 3_000;
+const timeoutMs = 3_000;
 /** Returns the UDP payload size that fills a 1,500-byte packet, the largest on a network without tunnels. */
 const fullBytesTo = (addr: string): number => (isIPv6(addr) ? 1_452 : 1_472);
 
@@ -31,7 +31,10 @@ export async function managerChecks(
 ): Promise<PeerChecks> {
   const host = addr.slice(0, addr.lastIndexOf(':'));
   const busAddr = `${host}:7946`;
-  const [join, bus] = await Promise.all([knock(host, portIn(addr)), knock(host, portIn(busAddr))]);
+  const [join, bus] = await Promise.all([
+    probeTcp(host, portIn(addr)),
+    probeTcp(host, portIn(busAddr)),
+  ]);
   return {
     node: NodeID || addr,
     name: host,
@@ -44,7 +47,7 @@ export async function managerChecks(
         'nodes join and renew their certificates at this port',
       ),
       outcomeFinding('bus-port', busAddr, bus, 'the bus: without it this node receives no work'),
-      ...(withClock ? [await clock(addr)] : []),
+      ...(withClock ? [await remoteClockFinding(addr)] : []),
     ],
   };
 }
@@ -58,7 +61,7 @@ export async function portFinding(
   addr: string,
   purpose: string,
 ): Promise<Finding> {
-  return outcomeFinding(id, addr, await knock(host, portIn(addr)), purpose);
+  return outcomeFinding(id, addr, await probeTcp(host, portIn(addr)), purpose);
 }
 
 function outcomeFinding(id: string, addr: string, outcome: Outcome, purpose: string): Finding {
@@ -75,16 +78,16 @@ function outcomeFinding(id: string, addr: string, outcome: Outcome, purpose: str
  * Tries a TCP connection to another machine and returns the outcome. `refused` proves that packets pass in both directions.
  * @param address The machine's address. An IPv6 address may be in brackets.
  */
-function knock(named: string, number: number, localAddress?: string): Promise<Outcome> {
+function probeTcp(address: string, number: number, localAddress?: string): Promise<Outcome> {
   return new Promise((resolve) => {
     const from = localAddress === undefined ? {} : { localAddress };
-    const host = named.replace(/^\[(.*)\]$/, '$1');
+    const host = address.replace(/^\[(.*)\]$/, '$1');
     const socket = connect({ host, port: number, ...from });
     const end = (outcome: Outcome): void => {
       socket.destroy();
       resolve(outcome);
     };
-    socket.setTimeout(patienceMs, () => end('no response'));
+    socket.setTimeout(timeoutMs, () => end('no response'));
     socket.on('connect', () => end('open'));
     socket.on('error', ({ code }: NodeJS.ErrnoException) =>
       end(code === 'ECONNREFUSED' ? 'refused' : 'no response'),
@@ -92,7 +95,7 @@ function knock(named: string, number: number, localAddress?: string): Promise<Ou
   });
 }
 
-async function clock(addr: string): Promise<Finding> {
+async function remoteClockFinding(addr: string): Promise<Finding> {
   const theirs = await dateOf(addr);
   return clockFinding(addr, theirs && theirs - Date.now());
 }
@@ -100,18 +103,18 @@ async function clock(addr: string): Promise<Finding> {
 /** Returns the time in the `Date` header of an HTTPS response. Nothing else is used, so the server need not be authenticated. */
 function dateOf(addr: string): Promise<number | undefined> {
   return new Promise((resolve) => {
-    const asked = request(
+    const httpRequest = request(
       `https://${addr}/`,
-      { rejectUnauthorized: false, timeout: patienceMs, agent: false },
-      (answer) => {
-        answer.resume();
-        const time = Date.parse(answer.headers.date ?? '');
+      { rejectUnauthorized: false, timeout: timeoutMs, agent: false },
+      (response) => {
+        response.resume();
+        const time = Date.parse(response.headers.date ?? '');
         resolve(Number.isNaN(time) ? undefined : time);
       },
     );
-    asked.on('timeout', () => asked.destroy());
-    asked.on('error', () => resolve(undefined));
-    asked.end();
+    httpRequest.on('timeout', () => httpRequest.destroy());
+    httpRequest.on('error', () => resolve(undefined));
+    httpRequest.end();
   });
 }
 
@@ -134,7 +137,7 @@ export async function networkChecks(
   for (const table of tables.all()) {
     ownAddr ??= table.get('node', self)?.addr;
     // an encrypted ingress network does not use the data path port
-    if (table.network?.isIngress && !table.network.isEncrypted && !table.isWithout('service'))
+    if (table.network?.isIngress && !table.network.isEncrypted && !table.hasNo('service'))
       own = table.get('node', self)?.mesh?.address;
     dataPort = table.network?.dataPort ?? dataPort;
     for (const node of table.all('node')) {
@@ -146,26 +149,31 @@ export async function networkChecks(
   const all = [...nodes.values()].map(async ({ id, addr, mesh }): Promise<PeerChecks> => {
     const peer = { node: id, name: addr };
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
-      return { ...peer, isSilent: false, findings: [apart(addr, ownAddr)] };
+      return { ...peer, isSilent: false, findings: [addressFamilyFinding(addr, ownAddr)] };
     const checks: Promise<Finding>[] = [];
-    if (mesh?.address && own) checks.push(udpPath(addr, dataPort, 'overlay', mesh.address, own));
+    if (mesh?.address && own)
+      checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, own));
     // this node's own lack of WireGuard has a finding of its own
     if (mesh && encrypted.has(id) && encrypted.get(self))
       checks.push(
         encrypted.get(id)
-          ? udpPath(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
+          ? udpPathFinding(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
           : Promise.resolve(withoutWireguard(addr)),
       );
     const [mtu, image, ...paths] = await Promise.all([
-      size(addr),
-      knock(addr, imagePort),
+      mtuFinding(addr),
+      probeTcp(addr, imagePort),
       ...checks,
     ]);
     const isSilent =
       mtu.verdict === 'unknown' &&
       image === 'no response' &&
       paths.every(({ verdict }) => verdict !== 'ok');
-    return { ...peer, isSilent, findings: [mtu, images(addr, imagePort, image), ...paths] };
+    return {
+      ...peer,
+      isSilent,
+      findings: [mtu, imagePortFinding(addr, imagePort, image), ...paths],
+    };
   });
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
@@ -176,13 +184,15 @@ export async function networkChecks(
 
 /** Drops failing nodes whose address a working node has. A server that rejoins leaves such a stale node, which responds to no probe. */
 function withoutFormerNodes(peers: readonly PeerChecks[], ownAddr = ''): readonly PeerChecks[] {
-  const sound = peers.filter(({ findings }) => findings.every(({ verdict }) => verdict !== 'bad'));
-  const inUse = new Set([ownAddr, ...sound.map(({ name }) => name)]);
-  return peers.filter((one) => sound.includes(one) || !inUse.has(one.name));
+  const healthy = peers.filter(({ findings }) =>
+    findings.every(({ verdict }) => verdict !== 'bad'),
+  );
+  const inUse = new Set([ownAddr, ...healthy.map(({ name }) => name)]);
+  return peers.filter((one) => healthy.includes(one) || !inUse.has(one.name));
 }
 
 /** Rates the probe of a node's image port. A refused connection is not a failure, because serving images is optional. */
-function images(addr: string, port: number, outcome: Outcome): Finding {
+function imagePortFinding(addr: string, port: number, outcome: Outcome): Finding {
   const check = { id: 'image-port', of: `${addr}:${port}/tcp` };
   if (outcome === 'open') return { ...check, verdict: 'ok', said: 'answers' };
   if (outcome === 'refused')
@@ -200,7 +210,7 @@ const withoutWireguard = (addr: string): Finding => ({
   todo: 'run natswarm doctor on that node',
 });
 
-const apart = (addr: string, own: string): Finding => ({
+const addressFamilyFinding = (addr: string, own: string): Finding => ({
   id: 'address-family',
   of: `route to ${addr}`,
   verdict: 'bad',
@@ -209,7 +219,7 @@ const apart = (addr: string, own: string): Finding => ({
 });
 
 /** Tests a UDP port in both directions, by a connection to the node's `inner` address in the network that the port carries. */
-async function udpPath(
+async function udpPathFinding(
   addr: string,
   port: number,
   kind: 'overlay' | 'encrypted',
@@ -218,7 +228,7 @@ async function udpPath(
 ): Promise<Finding> {
   const check = { id: `${kind}-port`, of: `${addr}:${port}/udp` };
   const what = `${kind} networks`;
-  if ((await knock(inner, probePort, own)) !== 'no response')
+  if ((await probeTcp(inner, probePort, own)) !== 'no response')
     return { ...check, verdict: 'ok', said: `traffic for ${what} passes in both directions` };
   return {
     ...check,
@@ -228,15 +238,15 @@ async function udpPath(
   };
 }
 
-async function size(addr: string): Promise<Finding> {
+async function mtuFinding(addr: string): Promise<Finding> {
   const check = { id: 'path-mtu', of: `path MTU to ${addr}` };
-  if (isIP(addr) === 0 || !(await comesBack(addr, 1)))
+  if (isIP(addr) === 0 || !(await probeUdp(addr, 1)))
     return {
       ...check,
       verdict: 'unknown',
       said: 'the MTU could not be checked: its firewall drops the probes',
     };
-  if (await comesBack(addr, fullBytesTo(addr)))
+  if (await probeUdp(addr, fullBytesTo(addr)))
     return { ...check, verdict: 'ok', said: '1500-byte packets pass' };
   const todo =
     'lower --opt com.docker.network.driver.mtu on the networks: path MTU minus 50 bytes (70 over IPv6, 130 if encrypted)';
@@ -244,7 +254,7 @@ async function size(addr: string): Promise<Finding> {
 }
 
 /** Sends a UDP datagram to a closed port, and reports whether the other machine's refusal comes back, which proves that it arrived. */
-function comesBack(addr: string, bytes: number): Promise<boolean> {
+function probeUdp(addr: string, bytes: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket(isIPv6(addr) ? 'udp6' : 'udp4');
     const end = (isBack: boolean): void => {
@@ -252,7 +262,7 @@ function comesBack(addr: string, bytes: number): Promise<boolean> {
       socket.close();
       resolve(isBack);
     };
-    const timer = setTimeout(() => end(false), patienceMs);
+    const timer = setTimeout(() => end(false), timeoutMs);
     // An error from `connect` means that there is no route. Any other error is the other machine's refusal.
     socket.on('error', ({ syscall }: NodeJS.ErrnoException) => end(syscall !== 'connect'));
     socket.on('connect', () => socket.send(Buffer.alloc(bytes)));

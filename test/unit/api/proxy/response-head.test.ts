@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { answerHead } from '../../../../api/proxy/answer-head.ts';
+import { parseResponseHead } from '../../../../api/proxy/response-head.ts';
 import { limits } from '../../../../domain/common/limits.ts';
 
-const head = (text: string) => answerHead(Buffer.from(text, 'latin1'));
+const head = (text: string) => parseResponseHead(Buffer.from(text, 'latin1'));
 
 test('a head is handed on without what belongs to the engine’s connection', () => {
   const text =

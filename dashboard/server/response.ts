@@ -6,9 +6,9 @@ import { Lag } from '../../api/watch/lag.ts';
 import { isRecord } from '../../domain/common/same-data.ts';
 import { HttpError } from '../../lib/http-error.ts';
 
-const pack = promisify(gzip);
+const compress = promisify(gzip);
 /** Shorter bodies are not worth compressing, bytes. */
-const packedMin = 1_024;
+const compressedBytesMin = 1_024;
 const bodyBytesMax = 64 * 1024;
 
 const takesGzip = ({ headers }: IncomingMessage): boolean =>
@@ -22,12 +22,12 @@ export async function send(
   body: Buffer | string,
 ): Promise<void> {
   const bytes = Buffer.from(body);
-  const isPacked = bytes.length >= packedMin && takesGzip(req);
-  const sent = isPacked ? await pack(bytes) : bytes;
+  const isCompressed = bytes.length >= compressedBytesMin && takesGzip(req);
+  const sent = isCompressed ? await compress(bytes) : bytes;
   res.writeHead(status, {
     'content-type': type,
     'content-length': sent.length,
-    ...(isPacked && { 'content-encoding': 'gzip' }),
+    ...(isCompressed && { 'content-encoding': 'gzip' }),
   });
   res.end(req.method === 'HEAD' ? undefined : sent);
 }
@@ -66,15 +66,15 @@ export class LineStream {
 
   constructor(req: IncomingMessage, res: ServerResponse) {
     this.#res = res;
-    const isPacked = takesGzip(req);
+    const isCompressed = takesGzip(req);
     res.writeHead(200, {
       'content-type': 'application/x-ndjson',
-      ...(isPacked && { 'content-encoding': 'gzip' }),
+      ...(isCompressed && { 'content-encoding': 'gzip' }),
     });
     // a log may have no lines yet
     res.flushHeaders();
     // each line must reach the page before the next one comes
-    if (isPacked) this.#gzip = createGzip({ flush: constants.Z_SYNC_FLUSH, level: 4 });
+    if (isCompressed) this.#gzip = createGzip({ flush: constants.Z_SYNC_FLUSH, level: 4 });
     this.#gzip?.pipe(res);
     (this.#gzip ?? res).on('drain', () => this.#lag.end());
   }
@@ -87,7 +87,7 @@ export class LineStream {
   }
 
   /** Resolves when the page keeps up, or has disconnected. */
-  async room(): Promise<void> {
+  async drained(): Promise<void> {
     const sink = this.#gzip ?? this.#res;
     if (!sink.writableNeedDrain || this.#res.destroyed) return;
     await new Promise<void>((resolve) => {

@@ -2,7 +2,7 @@ import { limits } from '../../domain/common/limits.ts';
 import { isHopByHop } from '../http/headers.ts';
 import { type BodyReader, ChunkedBody, fieldLine, SizedBody } from './hijack-body.ts';
 
-export interface AnswerHead {
+export interface ResponseHead {
   /** The head to send to the client, with `Connection: close`. The framing of the body is unchanged. */
   readonly text: string;
   /** The length of the original head, in bytes. */
@@ -14,7 +14,7 @@ export interface AnswerHead {
 const statusLine = /^HTTP\/1\.[01] [2-5][0-9][0-9](?: [\t\x20-\x7e\x80-\xff]*)?$/;
 
 /** Parses the status line and headers of an engine response. Returns undefined while they are incomplete; throws for invalid input. */
-export function answerHead(data: Buffer): AnswerHead | undefined {
+export function parseResponseHead(data: Buffer): ResponseHead | undefined {
   const end = data.indexOf('\r\n\r\n');
   if (end === -1 && data.length <= limits.requestHeaderBytesMax) return undefined;
   if (end === -1 || end > limits.requestHeaderBytesMax) throw new Error('the head has no end');
@@ -36,8 +36,8 @@ function bodyOf(status: string, fields: readonly string[]): BodyReader | undefin
       .map((line) => line.slice(name.length + 1).trim());
   const [coding, ...moreCodings] = values('transfer-encoding');
   const [length, ...moreLengths] = values('content-length');
-  const told = Number(coding !== undefined) + Number(length !== undefined);
-  if (told > 1 || moreCodings.length > 0 || moreLengths.length > 0)
+  const lengthHeaderCount = Number(coding !== undefined) + Number(length !== undefined);
+  if (lengthHeaderCount > 1 || moreCodings.length > 0 || moreLengths.length > 0)
     throw new Error('two lengths of the body');
   if (/ (?:204|304)\b/.test(status)) return new SizedBody(0);
   if (coding?.toLowerCase() === 'chunked') return new ChunkedBody();

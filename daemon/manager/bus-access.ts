@@ -2,8 +2,8 @@ import type { NodeIdentity } from '../../actors/node/identity.ts';
 import type { BusAccess, RunningManager } from '../../actors/node/manager/ports.ts';
 import { provedKeys } from '../../actors/node/membership/certificate/proved-keys.ts';
 import { subjectsOf } from '../../api/clients/subjects.ts';
-import { relayAsks } from '../../bus/nats/actor-relay.ts';
-import { type AuthOptions, keepEarlyRequests, serveAuth } from '../../bus/nats/auth.ts';
+import { relayActorRequests } from '../../bus/nats/actor-relay.ts';
+import { type AuthOptions, bufferEarlyRequests, serveAuth } from '../../bus/nats/auth.ts';
 import type { Unsubscribe } from '../../bus/ports.ts';
 import { isBarred } from '../../domain/orchestration/sessions/flood.ts';
 import { trustedRootsPem } from '../../domain/managers/ca/signing.ts';
@@ -11,7 +11,7 @@ import { clientOf } from '../../domain/orchestration/sessions/client-identity.ts
 import type { View } from '../../domain/store/view.ts';
 import { cachedRoots, nkeyFromSeed, readCertificate } from '../../pki/mod.ts';
 import type { Report } from '../../lib/report.ts';
-import { clientsOf } from '../serve-clients.ts';
+import { startServingClients } from '../serve-clients.ts';
 import { type ManagerWiring, ownBus, ownLink } from '../wiring.ts';
 import type { NodeFiles } from '../node/node-files.ts';
 
@@ -27,16 +27,19 @@ export async function openAccess(
 ): Promise<BusAccess> {
   const { files, users } = wiring;
   const link = await ownLink(wiring, identity, users.auth, 'auth', scope);
-  let takeEarly = keepEarlyRequests(link);
+  let takeEarly = bufferEarlyRequests(link);
   // Bus clients get a separate connection, so that their traffic does not delay the manager's messages.
   const clients = await ownBus(wiring, identity, 'clients', report, scope);
-  const asks = await ownLink(wiring, identity, users.bus, 'asks', scope);
+  const relayLink = await ownLink(wiring, identity, users.bus, 'asks', scope);
   const root = rootOf(files, scope);
   let archived = Promise.resolve();
   const serve = (manager: RunningManager): Unsubscribe => {
     const noteKey = provedKeys(manager);
-    const endRelay = relayAsks(asks, (id) => clientOf(manager.view(), id) !== undefined);
-    const endClients = clientsOf(wiring, manager, clients, identity.nodeId, report);
+    const endRelay = relayActorRequests(
+      relayLink,
+      (id) => clientOf(manager.view(), id) !== undefined,
+    );
+    const endClients = startServingClients(wiring, manager, clients, identity.nodeId, report);
     const options: AuthOptions = {
       onProved: (nodeId, pem) =>
         noteKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
@@ -65,14 +68,14 @@ export async function openAccess(
       endRelay();
       archived = endClients();
       endAuth();
-      takeEarly = keepEarlyRequests(link);
+      takeEarly = bufferEarlyRequests(link);
     };
   };
   return {
     serve,
     close: async () => {
       await archived;
-      await Promise.all([asks.close(), clients.close(), link.close()]);
+      await Promise.all([relayLink.close(), clients.close(), link.close()]);
     },
   };
 }
@@ -86,8 +89,8 @@ function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
 }
 
 /** Returns the roots of both the state and the file. Either may lag: the file awaits a message, and a new manager's state the log. */
-function rootsOf(view: View, known: string): string {
+function rootsOf(view: View, fromFile: string): string {
   const cluster = view.cluster();
-  const stated = cluster === undefined ? known : trustedRootsPem(cluster);
-  return stated === known ? known : `${stated}\n${known}`;
+  const fromState = cluster === undefined ? fromFile : trustedRootsPem(cluster);
+  return fromState === fromFile ? fromFile : `${fromState}\n${fromFile}`;
 }

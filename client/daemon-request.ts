@@ -103,17 +103,17 @@ const tunnelCauses: typeof causes = {
 
 const sendUntil = (
   host: DaemonHost,
-  asked: DaemonRequest,
+  daemonRequest: DaemonRequest,
   end: AbortSignal,
 ): Promise<IncomingMessage> =>
-  send(host, { ...asked, signal: firstToEnd([end, asked.signal ?? end]) }).catch(
+  send(host, { ...daemonRequest, signal: firstToEnd([end, daemonRequest.signal ?? end]) }).catch(
     (error: NodeJS.ErrnoException) => {
       const known = host.tunnel === undefined ? causes : tunnelCauses;
       const cause = known[error.code ?? ''] ?? errorText(error);
       if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
         throw new TunnelLost(unreachable(host, cause).message);
-      const isUnchosen = host.isGuess === true || host.from === localHost.from;
-      const advice = isUnchosen ? contextAdvice() : undefined;
+      const isImplicitHost = host.isGuess === true || host.from === localHost.from;
+      const advice = isImplicitHost ? contextAdvice() : undefined;
       throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);
     },
   );
@@ -121,21 +121,25 @@ const sendUntil = (
 const isRead = ({ method }: DaemonRequest): boolean => ['GET', 'HEAD'].includes(method);
 
 /** Runs a request under the host's version check, if it has one. */
-function checked<T>(host: DaemonHost, asked: DaemonRequest, run: () => Promise<T>): Promise<T> {
+function runVersionChecked<T>(
+  host: DaemonHost,
+  daemonRequest: DaemonRequest,
+  run: () => Promise<T>,
+): Promise<T> {
   const check = host.versionCheck;
   if (check === undefined) return run();
-  return isRead(asked) ? check.read(run) : check.change(run, asked.signal);
+  return isRead(daemonRequest) ? check.read(run) : check.change(run, daemonRequest.signal);
 }
 
 /** Sends a request and resolves once the response headers arrive. After status 101, the response's `socket` is the upgraded connection. */
 export async function openRequest(
   host: DaemonHost,
-  asked: DaemonRequest,
+  daemonRequest: DaemonRequest,
 ): Promise<IncomingMessage> {
   let response: IncomingMessage | undefined;
   const open = async (): Promise<IncomingMessage> =>
-    (response = await whileResponsive(host, (end) => sendUntil(host, asked, end)));
-  return checked(host, asked, open).catch((error: unknown) => {
+    (response = await whileResponsive(host, (end) => sendUntil(host, daemonRequest, end)));
+  return runVersionChecked(host, daemonRequest, open).catch((error: unknown) => {
     response?.destroy();
     throw error;
   });
@@ -149,11 +153,11 @@ function send(
   // if the daemon closed the connection on rejecting an upload, the write error would hide its message
   const connection = upload && { connection: 'keep-alive' };
   const headers = { host: 'natswarm', ...type, ...connection, ...options.headers };
-  const way = host.pool
+  const transport = host.pool
     ? { agent: host.pool, socketPath: host.tunnel }
     : { createConnection: () => connectTo(host) };
   return new Promise((resolve, reject) => {
-    const sent = request({ ...options, ...way, headers }, resolve);
+    const sent = request({ ...options, ...transport, headers }, resolve);
     sent.on('upgrade', (response, socket, head) => {
       if (head.length > 0) socket.unshift(head);
       resolve(response);
@@ -165,7 +169,11 @@ function send(
 }
 
 /** Returns the API version prefix for a path, such as `/v1.51`: natswarm's version, or the engine's if that is older. */
-async function versionOf(host: DaemonHost, signal: AbortSignal, end: AbortSignal): Promise<string> {
+async function versionPrefixOf(
+  host: DaemonHost,
+  signal: AbortSignal,
+  end: AbortSignal,
+): Promise<string> {
   const ping = await sendUntil(host, { method: 'GET', path: '/_ping', signal }, end);
   const offered = /^1\.(\d+)$/.exec(String(ping.resume().headers['api-version']))?.[1];
   return `/v1.${Math.min(Number(offered ?? engineApiMinor), engineApiMinor)}`;
@@ -178,22 +186,35 @@ interface DaemonResponse {
 }
 
 /** Sends one request and resolves with the complete response, whatever its status. Rejects if the response is missing or truncated. */
-export const askHost = (host: DaemonHost, asked: DaemonRequest): Promise<DaemonResponse> =>
-  checked(host, asked, () => exchange(host, asked));
+export const requestHost = (
+  host: DaemonHost,
+  daemonRequest: DaemonRequest,
+): Promise<DaemonResponse> =>
+  runVersionChecked(host, daemonRequest, () => exchange(host, daemonRequest));
 
-function exchange(host: DaemonHost, asked: DaemonRequest): Promise<DaemonResponse> {
-  const { signal = timeoutSignal(deadlineMs) } = asked;
+function exchange(host: DaemonHost, daemonRequest: DaemonRequest): Promise<DaemonResponse> {
+  const { signal = timeoutSignal(deadlineMs) } = daemonRequest;
   return whileResponsive(host, async (end) => {
     const prefix =
-      host.isEngine && asked.path !== '/_ping' ? await versionOf(host, signal, end) : '';
-    const answer = await sendUntil(host, { ...asked, path: prefix + asked.path, signal }, end);
-    const body = await buffer(answer).catch(() => {
+      host.isEngine && daemonRequest.path !== '/_ping'
+        ? await versionPrefixOf(host, signal, end)
+        : '';
+    const response = await sendUntil(
+      host,
+      { ...daemonRequest, path: prefix + daemonRequest.path, signal },
+      end,
+    );
+    const body = await buffer(response).catch(() => {
       throw new Error('the connection to the daemon was lost during its response');
     });
-    const reason = answer.headers['natswarm-reason'];
-    return { status: answer.statusCode ?? 0, body, ...(typeof reason === 'string' && { reason }) };
+    const reason = response.headers['natswarm-reason'];
+    return {
+      status: response.statusCode ?? 0,
+      body,
+      ...(typeof reason === 'string' && { reason }),
+    };
   }).catch((error: unknown) => {
-    if (host.tunnel === undefined || isRead(asked)) throw error;
+    if (host.tunnel === undefined || isRead(daemonRequest)) throw error;
     throw new Error(
       `${errorText(error)}\nThe request may have been applied. Check its result before you repeat it.`,
       { cause: error },
@@ -202,18 +223,18 @@ function exchange(host: DaemonHost, asked: DaemonRequest): Promise<DaemonRespons
 }
 
 /** Sends a request and resolves with its JSON response. Rejects with an `HttpError` for an error status, or if no response arrives. */
-export async function askJson<T>(host: DaemonHost, asked: DaemonRequest): Promise<T> {
-  const text = (await askBytes(host, asked)).toString().trim();
+export async function requestJson<T>(host: DaemonHost, daemonRequest: DaemonRequest): Promise<T> {
+  const text = (await requestBytes(host, daemonRequest)).toString().trim();
   return (text === '' ? {} : JSON.parse(text)) as T;
 }
 
-async function askBytes(host: DaemonHost, asked: DaemonRequest): Promise<Buffer> {
-  const { status, body, reason } = await askHost(host, asked);
+async function requestBytes(host: DaemonHost, daemonRequest: DaemonRequest): Promise<Buffer> {
+  const { status, body, reason } = await requestHost(host, daemonRequest);
   if (status < 300) return body;
-  const said = messageIn(body);
+  const message = messageIn(body);
   throw new HttpError(
     status,
-    status === 404 && said === 'page not found' ? notThere(host) : said,
+    status === 404 && message === 'page not found' ? unsupportedRouteMessage(host) : message,
     reason,
   );
 }
@@ -228,8 +249,12 @@ export const findHost = async (flag: string | undefined): Promise<DaemonHost> =>
 
 export function withVersionCheck(host: DaemonHost): DaemonHost {
   const readLevel = async (): Promise<number> =>
-    (await askJson<{ readonly Level: number }>(host, { method: 'GET', path: '/natswarm/level' }))
-      .Level;
+    (
+      await requestJson<{ readonly Level: number }>(host, {
+        method: 'GET',
+        path: '/natswarm/level',
+      })
+    ).Level;
   return {
     ...host,
     versionCheck: entryIn(versionChecks, host.url, () => new VersionCheck(readLevel)),
@@ -244,7 +269,7 @@ export async function findHostOfAnyVersion(flag: string | undefined): Promise<Da
   const host = await withTunnel(await withFailover(hostFrom(flag)));
   const isDockers = host.from === 'DOCKER_HOST' || host.isGuess !== undefined;
   if (!isDockers || isRemoteDaemon(host.url)) return host;
-  const { status } = await askHost(host, { method: 'GET', path: '/natswarm/tree' });
+  const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
   if (host.isGuess === true) return localHost;
   throw new Error(
@@ -253,10 +278,12 @@ export async function findHostOfAnyVersion(flag: string | undefined): Promise<Da
 }
 
 /** Sends a request to a daemon of any version, and resolves with the response body. Rejects with the daemon's error. */
-export const askDaemon = async (flag: string | undefined, asked: DaemonRequest): Promise<Buffer> =>
-  askBytes(await findHostOfAnyVersion(flag), asked);
+export const requestDaemon = async (
+  flag: string | undefined,
+  daemonRequest: DaemonRequest,
+): Promise<Buffer> => requestBytes(await findHostOfAnyVersion(flag), daemonRequest);
 
-const notThere = ({ url, from }: DaemonHost): string =>
+const unsupportedRouteMessage = ({ url, from }: DaemonHost): string =>
   `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +
   'select another daemon with --host, or run "natswarm node upgrade"';
 

@@ -1,11 +1,11 @@
 import { expect, test } from '@jest/globals';
 import {
-  heardBy,
-  isRight,
-  rightMeant,
-  requireRight,
-  rootRightsIn,
-} from '../../../../../domain/interface/clients/rights.ts';
+  eventPatternsOf,
+  isPermission,
+  suggestPermission,
+  requirePermission,
+  rootPermissionsIn,
+} from '../../../../../domain/interface/clients/permissions.ts';
 import type { Client } from '../../../../../domain/model/client.ts';
 import { busOperations } from '../../../../../domain/interface/operations/mod.ts';
 import { fault, faultOf } from '../../spec/helpers.ts';
@@ -65,7 +65,7 @@ test.each(Object.entries(allowed))(
   (right, may) => {
     const asking = client(...(right === 'none' ? [] : [right]));
     for (const { operation, definition, service } of questions) {
-      const told = faultOf(() => requireRight(asking, operation, definition, service));
+      const told = faultOf(() => requirePermission(asking, operation, definition, service));
       const wanted = may(operation, service?.Name)
         ? 'no fault'
         : fault('PermissionDenied', 'client it');
@@ -87,7 +87,7 @@ test('rights are words of a known form', () => {
     'image.push',
     'events:task',
   ])
-    expect([word, isRight(word)]).toEqual([word, true]);
+    expect([word, isPermission(word)]).toEqual([word, true]);
   for (const word of [
     '',
     'root',
@@ -108,23 +108,23 @@ test('rights are words of a known form', () => {
     'events:',
     'events:actor',
   ])
-    expect([word, isRight(word)]).toEqual([word, false]);
+    expect([word, isPermission(word)]).toEqual([word, false]);
 });
 
 test('who has a right hears of what it is for', () => {
   const all = { kind: '*', stack: '*', name: '*' };
-  expect(heardBy(client('read', 'events:task'))).toEqual([all]);
-  expect(heardBy(client('service:web', 'stack:shop', 'events:node'))).toEqual([
+  expect(eventPatternsOf(client('read', 'events:task'))).toEqual([all]);
+  expect(eventPatternsOf(client('service:web', 'stack:shop', 'events:node'))).toEqual([
     { ...all, name: 'web' },
     { ...all, stack: 'shop' },
     { ...all, kind: 'node' },
   ]);
-  expect(heardBy(client('service.scale:web'))).toEqual([]);
+  expect(eventPatternsOf(client('service.scale:web'))).toEqual([]);
 });
 
 test('a word that is no right is told with the one that was probably meant', () => {
-  expect(rightMeant('events:tsk')).toBe('; did you mean events:task?');
-  expect(rightMeant('everything-that-there-is')).toBe('');
+  expect(suggestPermission('events:tsk')).toBe('; did you mean events:task?');
+  expect(suggestPermission('everything-that-there-is')).toBe('');
 });
 
 test('every right that can write a service spec or a node’s files counts as root, with or without a name', () => {
@@ -134,5 +134,5 @@ test('every right that can write a service spec or a node’s files counts as ro
     );
   const others =
     'read logs actors events:service service.scale service.scale:web service.load:web'.split(' ');
-  expect(rootRightsIn([...others, ...root])).toEqual(root);
+  expect(rootPermissionsIn([...others, ...root])).toEqual(root);
 });

@@ -1,5 +1,5 @@
 import { isRecord } from '../../domain/common/same-data.ts';
-import { below, fieldsOf, hasNames } from '../read/fields.ts';
+import { childPath, fieldsOf, hasNames } from '../read/fields.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -10,7 +10,7 @@ const isEmpty = (value: unknown): boolean =>
   value === undefined || (isRecord(value) && Object.keys(value).length === 0);
 
 /** Leaves out fields without a value and empty objects, which Compose writes for absent ones. */
-export const filledOnly = (fields: Fields): Fields =>
+export const withoutEmptyFields = (fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)));
 
 export const mapped = <T, U>(
@@ -24,26 +24,26 @@ export const mapped = <T, U>(
  * @param place The value's section in the table of fields.ts, such as `services.*.ports`.
  * @param path The value's path as shown to the user, relative to the object that the note names.
  */
-export function keptFields(value: unknown, place: string, note: Note, path = ''): unknown {
-  if (Array.isArray(value)) return value.map((one) => keptFields(one, place, note, path));
+export function supportedFields(value: unknown, place: string, note: Note, path = ''): unknown {
+  if (Array.isArray(value)) return value.map((one) => supportedFields(one, place, note, path));
   if (!isRecord(value)) return value;
   const entries = Object.entries(value).filter(([name]) => !name.startsWith('x-'));
   if (hasNames(place))
     return Object.fromEntries(
       entries.map(([name, one]) => [
         name,
-        keptFields(one, below(place, '*'), note, below(path, name)),
+        supportedFields(one, childPath(place, '*'), note, childPath(path, name)),
       ]),
     );
   const known = fieldsOf(place);
   if (known === undefined) return value;
-  const kept: Record<string, unknown> = {};
+  const supported: Record<string, unknown> = {};
   for (const [name, one] of entries) {
     if (one === null) continue;
     const field = known.get(name) ?? { instead: 'ignored; unknown to this version of natswarm' };
     if (field === 'deployed')
-      kept[name] = keptFields(one, below(place, name), note, below(path, name));
-    else if (typeof field === 'object') note(below(path, name), field.instead, field.kind);
+      supported[name] = supportedFields(one, childPath(place, name), note, childPath(path, name));
+    else if (typeof field === 'object') note(childPath(path, name), field.instead, field.kind);
   }
-  return filledOnly(kept);
+  return withoutEmptyFields(supported);
 }

@@ -44,7 +44,7 @@ export function isSameInFile(spec: unknown, before: unknown): boolean {
   return named !== undefined && named === partsOf(before).named;
 }
 
-export const keptWarning = (tag: string): string =>
+export const preservedDigestWarning = (tag: string): string =>
   `image ${tag} could not be resolved in its registry, so the service keeps its current digest`;
 
 /**
@@ -52,7 +52,7 @@ export const keptWarning = (tag: string): string =>
  * running tasks by ones that cannot pull. Returns such a spec with both restored, and undefined for any other. A client that
  * removes the digest on purpose edits the present spec, so it sends the platforms or forces the update.
  */
-export function withKeptDigest(
+export function withPreservedDigest(
   spec: unknown,
   before: unknown,
 ): { readonly spec: object; readonly warning: string } | undefined {
@@ -62,5 +62,5 @@ export function withKeptDigest(
   const tag = imageOf(spec).Image;
   const pinned = imageOf(before);
   if (!pinned.Image.startsWith(`${tag}@`)) return undefined;
-  return { spec: withImage(spec, pinned), warning: keptWarning(tag) };
+  return { spec: withImage(spec, pinned), warning: preservedDigestWarning(tag) };
 }

@@ -4,17 +4,17 @@
  */
 import type { CaTools, LocalCaTools, RootMaterial } from './ports.ts';
 
-export type CaQuestion =
-  | { readonly ask: 'answers'; readonly rootPem: string; readonly urls: readonly string[] }
+export type ExternalCaRequest =
+  | { readonly kind: 'reachable'; readonly rootPem: string; readonly urls: readonly string[] }
   | {
-      readonly ask: 'cross-sign';
+      readonly kind: 'cross-sign';
       readonly rootPem: string;
       readonly urls: readonly string[];
       readonly newRoot: RootMaterial;
     };
 
 /** Whether an external CA responds, or the certificate that it issued. */
-export type CaAnswer = boolean | string | undefined;
+export type ExternalCaResponse = boolean | string | undefined;
 
 /** Returns tools whose `newRoot` always returns the same root. Both runs must use it, because an external CA signs the first run's. */
 function withOneRoot(tools: LocalCaTools): LocalCaTools {
@@ -28,56 +28,56 @@ function withOneRoot(tools: LocalCaTools): LocalCaTools {
   };
 }
 
-const keyOf = (question: CaQuestion): string => JSON.stringify(question);
+const keyOf = (request: ExternalCaRequest): string => JSON.stringify(request);
 
 /** Records one command's requests to external CAs and their responses, and provides the `CaTools` for its two runs. */
-export class CaInquiry {
+export class ExternalCaCalls {
   readonly #tools: LocalCaTools;
-  readonly #questions = new Map<string, CaQuestion>();
-  readonly #answers = new Map<string, CaAnswer>();
+  readonly #requests = new Map<string, ExternalCaRequest>();
+  readonly #responses = new Map<string, ExternalCaResponse>();
 
   constructor(tools: LocalCaTools) {
     this.#tools = withOneRoot(tools);
   }
 
   /** Returns the tools for the first run, whose result is discarded. They record each request and assume that it succeeds. */
-  asking(): CaTools {
-    const note = (question: CaQuestion): void => {
-      this.#questions.set(keyOf(question), question);
+  recordingTools(): CaTools {
+    const record = (request: ExternalCaRequest): void => {
+      this.#requests.set(keyOf(request), request);
     };
     return {
       ...this.#tools,
-      externalAnswers: (rootPem, urls) => {
-        note({ ask: 'answers', rootPem, urls });
+      externalResponds: (rootPem, urls) => {
+        record({ kind: 'reachable', rootPem, urls });
         return true;
       },
       externalCrossSign: (rootPem, urls, newRoot) => {
-        note({ ask: 'cross-sign', rootPem, urls, newRoot });
+        record({ kind: 'cross-sign', rootPem, urls, newRoot });
         return '';
       },
     };
   }
 
-  get questions(): readonly CaQuestion[] {
-    return [...this.#questions.values()];
+  get requests(): readonly ExternalCaRequest[] {
+    return [...this.#requests.values()];
   }
 
-  answer(question: CaQuestion, answer: CaAnswer): void {
-    this.#answers.set(keyOf(question), answer);
+  setResponse(request: ExternalCaRequest, response: ExternalCaResponse): void {
+    this.#responses.set(keyOf(request), response);
   }
 
   /**
    * Returns the tools for the second run and its repetitions, which replay the responses.
    * A request that the first run did not make, because the state has changed since, counts as failed.
    */
-  knowing(): CaTools {
+  replayingTools(): CaTools {
     return {
       ...this.#tools,
-      externalAnswers: (rootPem, urls) =>
-        this.#answers.get(keyOf({ ask: 'answers', rootPem, urls })) === true,
+      externalResponds: (rootPem, urls) =>
+        this.#responses.get(keyOf({ kind: 'reachable', rootPem, urls })) === true,
       externalCrossSign: (rootPem, urls, newRoot) => {
-        const answer = this.#answers.get(keyOf({ ask: 'cross-sign', rootPem, urls, newRoot }));
-        return typeof answer === 'string' ? answer : undefined;
+        const response = this.#responses.get(keyOf({ kind: 'cross-sign', rootPem, urls, newRoot }));
+        return typeof response === 'string' ? response : undefined;
       },
     };
   }

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { ServiceSpec } from '../../../domain/model/spec.ts';
-import { type AskedSpec, hasAsked, withPatch } from '../../../sdk/asked-spec.ts';
+import { type RequestedSpec, hasRequestedChanges, withPatch } from '../../../sdk/requested-spec.ts';
 
 const specWith = (Labels: object, task: object = {}): ServiceSpec =>
   ({
@@ -9,8 +9,8 @@ const specWith = (Labels: object, task: object = {}): ServiceSpec =>
     Mode: { Replicated: { Replicas: 1 } },
     TaskTemplate: { ContainerSpec: { Image: 'web:1' }, ...task },
   }) as unknown as ServiceSpec;
-const askedBy = (...patches: readonly object[]): AskedSpec =>
-  patches.reduce<AskedSpec>(withPatch, { patch: {} });
+const askedBy = (...patches: readonly object[]): RequestedSpec =>
+  patches.reduce<RequestedSpec>(withPatch, { patch: {} });
 const idOf = async (name: string): Promise<string> => `id-of-${name}`;
 const on = (...targets: readonly string[]) => ({ Networks: targets.map((Target) => ({ Target })) });
 const mounting = (...targets: readonly string[]) => ({
@@ -30,13 +30,13 @@ test.each([
   [true, specWith(routed, on('id-of-back', 'id-of-proxy')), [{ TaskTemplate: on('back') }]],
   [false, specWith(routed, on('id-of-other', 'id-of-proxy')), [{ TaskTemplate: on('back') }]],
 ])('is %s for %j after %j', async (has, spec, patches) => {
-  expect(await hasAsked(spec, askedBy(...patches), idOf)).toBe(has);
+  expect(await hasRequestedChanges(spec, askedBy(...patches), idOf)).toBe(has);
 });
 
 test('a field that was added after a rollback overwrites it', async () => {
   const asked = { restored: specWith({}), patch: {} };
-  expect(await hasAsked(specWith({ other: 'x' }), asked, idOf)).toBe(true);
-  expect(await hasAsked(specWith({}, { ForceUpdate: 1 }), asked, idOf)).toBe(false);
+  expect(await hasRequestedChanges(specWith({ other: 'x' }), asked, idOf)).toBe(true);
+  expect(await hasRequestedChanges(specWith({}, { ForceUpdate: 1 }), asked, idOf)).toBe(false);
 });
 
 test('repeated changes take no more room, and removals are limited', () => {

@@ -5,7 +5,7 @@ import { aborted, type Clock } from '../../../lib/clock.ts';
 /** In an urgent query, the remaining nodes get this multiple of the time that the first half took, and at least `stragglerMs`. */
 const stragglerFactor = 4;
 
-export interface Patience {
+export interface QueryOptions {
   /** Whether a command is waiting. If so, nodes that take much longer than the first half are left out. */
   readonly isUrgent?: boolean;
   /** The number of further nodes whose response is already known. They count towards the first half. */
@@ -14,14 +14,14 @@ export interface Patience {
 }
 
 /** Queries nodes, a few at a time. Resolves with the responses that arrived in time. Never rejects. */
-export async function askNodes<N, A>(
+export async function queryNodes<N, A>(
   clock: Clock,
   nodes: readonly N[],
-  ask: (node: N) => Promise<A | undefined>,
-  { isUrgent = false, known = 0, stragglerMs = 250 }: Patience = {},
+  query: (node: N) => Promise<A | undefined>,
+  { isUrgent = false, known = 0, stragglerMs = 250 }: QueryOptions = {},
 ): Promise<readonly A[]> {
   const found: A[] = [];
-  const turns = new Queue(limits.imageNodesAskedMax);
+  const turns = new Queue(limits.imageNodesQueriedMax);
   const end = new AbortController();
   const beganAt = clock.now();
   let timer = clock.setTimeout(() => end.abort(), limits.imageSearchMs);
@@ -33,16 +33,16 @@ export async function askNodes<N, A>(
     timer = clock.setTimeout(() => end.abort(), limitMs);
   };
   if (isUrgent && left <= half) hurry();
-  const asked = nodes.map((node) =>
+  const queries = nodes.map((node) =>
     turns.run(async () => {
       if (end.signal.aborted) return;
-      const answer = await ask(node);
-      if (answer !== undefined) found.push(answer);
+      const response = await query(node);
+      if (response !== undefined) found.push(response);
       left -= 1;
       if (isUrgent && left === half) hurry();
     }),
   );
-  await Promise.race([Promise.allSettled(asked), aborted(end.signal)]);
+  await Promise.race([Promise.allSettled(queries), aborted(end.signal)]);
   clock.clearTimeout(timer);
   return [...found];
 }

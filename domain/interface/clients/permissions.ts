@@ -22,10 +22,10 @@ import { stackOf } from '../../spec/labels/stack.ts';
  * - `admin`: everything that the bus has for clients.
  * Clients that may change the spec of any one service are root on the nodes.
  */
-const wide = ['read', 'services', 'admin'] as const;
-const narrow = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
+const widePermissions = ['read', 'services', 'admin'] as const;
+const scopedPermissionForm = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
 
-export const rightsThereAre =
+export const validPermissionsText =
   'read, logs, services, actors, admin, service:NAME, stack:NAME, events:KIND, and operations such as service.scale or service.scale:NAME';
 
 const actors = 'actors';
@@ -38,12 +38,12 @@ const operationsWhere = (
   [...busOperations].flatMap(([name, definition]) => (test(definition, name) ? name : []));
 
 /** Each operation is also a permission, unless every client may call it. */
-const operationRights = operationsWhere(({ permission }) => permission !== 'any');
+const operationPermissions = operationsWhere(({ permission }) => permission !== 'any');
 /** The operations whose permission can be restricted to one service, as in `service.scale:NAME`. */
-const serviceRights = operationsWhere(
+const servicePermissions = operationsWhere(
   ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
 );
-export const rootRights: readonly string[] = [
+export const rootPermissions: readonly string[] = [
   'admin',
   'services',
   'service',
@@ -51,41 +51,41 @@ export const rootRights: readonly string[] = [
   ...operationsWhere(({ isRoot }) => isRoot === true),
 ];
 
-const words: ReadonlySet<string> = new Set([
-  ...wide,
+const fixedPermissions: ReadonlySet<string> = new Set([
+  ...widePermissions,
   actors,
   logs,
-  ...operationRights,
+  ...operationPermissions,
   ...'service task node network secret config client cluster volume proxy domain registry release'
     .split(' ')
     .map((kind) => `events:${kind}`),
 ]);
 
 /** Returns a "did you mean" hint for an unknown permission. */
-export const rightMeant = (word: string): string => didYouMean(word, [...words]);
+export const suggestPermission = (word: string): string => didYouMean(word, [...fixedPermissions]);
 
-export function isRight(word: string): boolean {
-  const about = narrow.exec(word)?.[1] ?? '';
-  return words.has(word) || ['service', 'stack', ...serviceRights].includes(about);
+export function isPermission(word: string): boolean {
+  const prefix = scopedPermissionForm.exec(word)?.[1] ?? '';
+  return fixedPermissions.has(word) || ['service', 'stack', ...servicePermissions].includes(prefix);
 }
 
 /**
  * Throws `InvalidArgument` if the list has too many permissions, or an unknown one.
  * @param context A prefix for the error's text.
  */
-export function checkRights(allow: readonly string[], context = ''): void {
-  if (allow.length > limits.clientRightsMax)
-    throw invalid(`${context}a client can have at most ${limits.clientRightsMax} permissions`);
-  const unknown = allow.find((word) => !isRight(word));
+export function checkPermissions(allow: readonly string[], context = ''): void {
+  if (allow.length > limits.clientPermissionsMax)
+    throw invalid(`${context}a client can have at most ${limits.clientPermissionsMax} permissions`);
+  const unknown = allow.find((word) => !isPermission(word));
   if (unknown !== undefined)
     throw invalid(
-      `${context}unknown right ${quote(unknown)}; valid: ${rightsThereAre}${rightMeant(unknown)}`,
+      `${context}unknown right ${quote(unknown)}; valid: ${validPermissionsText}${suggestPermission(unknown)}`,
     );
 }
 
 /** Returns the root-equivalent permissions in the list: those that let a client run its own programs, or make a node a manager. */
-export const rootRightsIn = (allow: readonly string[]): readonly string[] =>
-  allow.filter((word) => rootRights.includes(word.split(':')[0] ?? ''));
+export const rootPermissionsIn = (allow: readonly string[]): readonly string[] =>
+  allow.filter((word) => rootPermissions.includes(word.split(':')[0] ?? ''));
 
 export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
   Allow.includes(actors) || Allow.includes('admin');
@@ -95,7 +95,7 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
  * @param service the service that the operation concerns or creates
  * @param template the name of the template, if the operation concerns one of its jobs
  */
-export function requireRight(
+export function requirePermission(
   { spec: { Name, Allow } }: Client,
   operation: string,
   definition: Definition,
@@ -107,7 +107,7 @@ export function requireRight(
     definition.isForDispatchers && template !== undefined
       ? [dispatch, `${dispatch}:${template}`, `service:${template}`]
       : [];
-  const granting = [...rightsFor(operation, definition, service), ...ofTemplate];
+  const granting = [...permissionsFor(operation, definition, service), ...ofTemplate];
   if (Allow.some((word) => granting.includes(word))) return;
   throw new Fault(
     'PermissionDenied',
@@ -116,7 +116,7 @@ export function requireRight(
 }
 
 /** Returns the permissions that allow the operation. Any one of them suffices. */
-function rightsFor(
+function permissionsFor(
   operation: string,
   { permission, effect, partOf = [] }: Definition,
   service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
@@ -150,12 +150,12 @@ const includedIn: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Reports whether the client has this permission, or one that includes it. */
-export function holdsRight({ spec: { Allow } }: Client, word: string): boolean {
-  const [right = '', Name] = word.split(':');
-  const definition = busOperations.get(right);
+export function holdsPermission({ spec: { Allow } }: Client, word: string): boolean {
+  const [prefix = '', Name] = word.split(':');
+  const definition = busOperations.get(prefix);
   const wider = definition
-    ? rightsFor(right, definition, Name === undefined ? undefined : { Name, Labels: {} })
-    : (includedIn[right] ?? []);
+    ? permissionsFor(prefix, definition, Name === undefined ? undefined : { Name, Labels: {} })
+    : (includedIn[prefix] ?? []);
   return Allow.some((own) => own === word || own === 'admin' || wider.includes(own));
 }
 
@@ -173,7 +173,7 @@ export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: Servic
 }
 
 /** Reports whether a client that is limited to some services may learn that this one does not exist, because its permissions name it. */
-export const mayMiss = ({ spec: { Allow } }: Client, name: string): boolean =>
+export const mayLearnOfAbsence = ({ spec: { Allow } }: Client, name: string): boolean =>
   Allow.some(
     (word) => isOfStack(word, name) || (/^service\b/.test(word) && word.endsWith(`:${name}`)),
   );
@@ -183,20 +183,20 @@ const isOfStack = (word: string, name: string): boolean =>
   word.startsWith('stack:') && name.startsWith(`${word.slice('stack:'.length)}_`);
 
 /** A pattern for the events that a client receives. `*` matches every value. */
-export interface Hearing {
+export interface EventPattern {
   readonly kind: string;
   readonly stack: string;
   readonly name: string;
 }
 
 /** Returns the patterns of the events that the client's permissions let it receive. */
-export function heardBy({ spec: { Allow } }: Client): readonly Hearing[] {
-  const all: Hearing = { kind: '*', stack: '*', name: '*' };
-  if (Allow.some((word) => wide.some((one) => one === word))) return [all];
-  return Allow.flatMap((word): readonly Hearing[] => {
-    const [right, name = ''] = word.split(':');
-    if (right === 'events') return [{ ...all, kind: name }];
-    if (right === 'service') return [{ ...all, name }];
-    return right === 'stack' ? [{ ...all, stack: name }] : [];
+export function eventPatternsOf({ spec: { Allow } }: Client): readonly EventPattern[] {
+  const all: EventPattern = { kind: '*', stack: '*', name: '*' };
+  if (Allow.some((word) => widePermissions.some((one) => one === word))) return [all];
+  return Allow.flatMap((word): readonly EventPattern[] => {
+    const [prefix, name = ''] = word.split(':');
+    if (prefix === 'events') return [{ ...all, kind: name }];
+    if (prefix === 'service') return [{ ...all, name }];
+    return prefix === 'stack' ? [{ ...all, stack: name }] : [];
   });
 }

@@ -1,4 +1,7 @@
-import { mayMiss, requireRight } from '../../domain/interface/clients/rights.ts';
+import {
+  mayLearnOfAbsence,
+  requirePermission,
+} from '../../domain/interface/clients/permissions.ts';
 import { Fault } from '../../domain/common/errors.ts';
 import { isId } from '../../domain/common/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
@@ -15,38 +18,38 @@ import type { ClientsManager } from './ports.ts';
  * Checks that a bus client has permission for a request. Returns the request with the full ID of its service or network, so that the API
  * acts on the object that was checked. Throws `PermissionDenied`, or `NotFound` for a missing service that would be the client's own.
  */
-export async function judged(
+export async function authorizeRequest(
   manager: Pick<ClientsManager, 'view' | 'read'>,
   client: Client,
   operation: string,
   definition: Definition,
-  asked: Given,
+  request: Given,
 ): Promise<Given> {
   const { permission } = definition;
   if (permission !== 'service' && permission !== 'logs') {
-    requireRight(client, operation, definition);
-    const isOfNetwork = operation.startsWith('network.') && 'id' in asked;
-    return isOfNetwork ? { id: networkIdOf(await manager.read(), String(asked['id'])) } : asked;
+    requirePermission(client, operation, definition);
+    const isOfNetwork = operation.startsWith('network.') && 'id' in request;
+    return isOfNetwork ? { id: networkIdOf(await manager.read(), String(request['id'])) } : request;
   }
-  if (!('id' in asked)) {
+  if (!('id' in request)) {
     // Decode the spec as the API does, which matches field names case-insensitively, like Go.
-    const { Name = '', Labels } = decode(serviceType, asked['spec']);
-    requireRight(client, operation, definition, { Name, Labels });
-    return asked;
+    const { Name = '', Labels } = decode(serviceType, request['spec']);
+    requirePermission(client, operation, definition, { Name, Labels });
+    return request;
   }
-  const word = String(asked['id']);
-  if ('key' in definition.request && asked['key'] !== undefined) {
-    requireRight(client, operation, definition, templateOf(await manager.read(), word), word);
-    return asked;
+  const word = String(request['id']);
+  if ('key' in definition.request && request['key'] !== undefined) {
+    requirePermission(client, operation, definition, templateOf(await manager.read(), word), word);
+    return request;
   }
   // The service may have just been created through another manager.
   const found = serviceOf(manager.view(), word) ?? serviceOf(await manager.read(), word);
   // A client that dispatches jobs knows a job only by its ID. IDs cannot be guessed, so reporting a missing one reveals nothing.
   const isJobId = definition.isForDispatchers && permission === 'service' && isId(word);
-  if (found === undefined && (mayMiss(client, word) || isJobId))
+  if (found === undefined && (mayLearnOfAbsence(client, word) || isJobId))
     throw new Fault('NotFound', `service ${word} not found`);
-  requireRight(client, operation, definition, found?.spec, found?.dispatch?.template);
-  return found === undefined ? asked : { ...asked, id: found.id };
+  requirePermission(client, operation, definition, found?.spec, found?.dispatch?.template);
+  return found === undefined ? request : { ...request, id: found.id };
 }
 
 /** Returns the ID of a swarm network, or throws `NotFound`. Unlike Docker's API, it does not accept the engine's local networks. */

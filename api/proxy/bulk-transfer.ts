@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { answerHead } from './answer-head.ts';
+import { parseResponseHead } from './response-head.ts';
 import { hasBody, requestHeaders } from '../http/headers.ts';
 import { type BodyReader, bodyOf, ChunkedBody } from './hijack-body.ts';
 import { pump, reread, type Write } from '../../sockets/pump.ts';
@@ -29,7 +29,7 @@ type Refuse = (client: Socket, error: unknown) => void;
  * Forwards a request and its response between the two connections, parsing only enough to find their ends. Both connections close after the
  * response. `first` has the bytes that were read after the request's head. A client detects a truncated response by its framing.
  */
-export function carry(
+export function forwardBulk(
   engine: EngineClient,
   req: IncomingMessage,
   path: string,
@@ -37,10 +37,10 @@ export function carry(
   first: Buffer,
   refuse: Refuse,
 ): void {
-  new Carriage(engine, req, client, refuse).begin(requestHead(req, path), first);
+  new BulkTransfer(engine, req, client, refuse).begin(requestHead(req, path), first);
 }
 
-class Carriage {
+class BulkTransfer {
   readonly #engine: EngineClient;
   readonly #refuse: Refuse;
   readonly #toEngine: Socket;
@@ -57,21 +57,21 @@ class Carriage {
     this.#refuse = refuse;
     const toEngine = (): Socket => this.#toEngine;
     const toClient = (): Socket => this.#toClient;
-    const away = (): unknown => engine.away();
-    const onAnswer = this.#guard((data, sent) => this.#takeAnswer(data, sent), away);
+    const away = (): unknown => engine.unavailableError();
+    const onResponse = this.#guard((data, sent) => this.#takeResponse(data, sent), away);
     const onBody = this.#guard(bodyWriter(req, toEngine), (error) => error);
     const body = pump(toClient, toEngine, onBody);
     this.#send = body.send;
     this.#toEngine = connect({
       path: engine.socketPath,
-      onread: pump(toEngine, toClient, onAnswer),
+      onread: pump(toEngine, toClient, onResponse),
     });
     this.#toClient = reread(client, body);
   }
 
   begin(head: string, first: Buffer): void {
     const [toEngine, toClient] = [this.#toEngine, this.#toClient];
-    toEngine.on('error', () => this.#fail(this.#engine.away()));
+    toEngine.on('error', () => this.#fail(this.#engine.unavailableError()));
     toEngine.on('end', () => this.#onEnd());
     toClient.on('error', () => toClient.destroy()).on('end', () => toClient.destroy());
     toClient.on('close', () => toEngine.destroy());
@@ -91,12 +91,12 @@ class Carriage {
     };
   }
 
-  #takeAnswer(data: Buffer, sent: () => void): void {
+  #takeResponse(data: Buffer, sent: () => void): void {
     let body = data;
     if (this.#head !== undefined) {
       const begun = Buffer.concat([this.#head, data]);
       this.#head = begun;
-      const read = answerHead(begun);
+      const read = parseResponseHead(begun);
       if (read === undefined) return;
       this.#toClient.write(read.text, 'latin1');
       this.#framing = read.body;
@@ -110,7 +110,7 @@ class Carriage {
 
   #onEnd(): void {
     if (this.#head === undefined && this.#framing === undefined) this.#finish();
-    else this.#fail(this.#engine.away());
+    else this.#fail(this.#engine.unavailableError());
   }
 
   /** Ends both connections after the response. Any part of the request body that the engine did not read is discarded. */

@@ -8,7 +8,7 @@ import { mergePatch } from '../domain/spec/merge-patch.ts';
 import { convertServiceSpec, serviceType } from '../domain/spec/service.ts';
 import { SwarmError } from './errors.ts';
 
-export interface AskedSpec {
+export interface RequestedSpec {
   /** The spec to which a rollback returned. */
   readonly restored?: ServiceSpec | undefined;
   /** Why that spec could not be read. */
@@ -34,9 +34,9 @@ const sorted = (key: string, value: unknown): unknown =>
     : value;
 
 /** Adds a command's changes to what was requested so far. Throws if the combined patch is larger than a spec may be. */
-export function withPatch(asked: AskedSpec | undefined, changes: object): AskedSpec {
-  const patch = mergePatch(serviceType.schema, asked?.patch, changes, true) as object;
-  if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...asked, patch };
+export function withPatch(requested: RequestedSpec | undefined, changes: object): RequestedSpec {
+  const patch = mergePatch(serviceType.schema, requested?.patch, changes, true) as object;
+  if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...requested, patch };
   // removals add up without a limit, unlike the spec
   throw new SwarmError('Unavailable', 'too many changes share one outcome to check them all');
 }
@@ -46,9 +46,9 @@ export function withPatch(asked: AskedSpec | undefined, changes: object): AskedS
  * Comparing with a read after each command would miss an overwrite between the command and the read.
  * @param idOf resolves the name of a network
  */
-export async function hasAsked(
+export async function hasRequestedChanges(
   spec: ServiceSpec,
-  { restored, readError, patch }: AskedSpec,
+  { restored, readError, patch }: RequestedSpec,
   idOf: (network: string) => Promise<string>,
 ): Promise<boolean> {
   if (readError !== undefined) throw readError;

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { withKeptDigest } from '../../../../../domain/orchestration/images/kept-digest.ts';
+import { withPreservedDigest } from '../../../../../domain/orchestration/images/preserved-digest.ts';
 
 const Placement = { Platforms: [{ OS: 'linux' }] };
 const specOf = (Image: unknown, more: object = {}, named = 'app:1'): object => ({
@@ -9,7 +9,7 @@ const specOf = (Image: unknown, more: object = {}, named = 'app:1'): object => (
 const pinned = specOf('app:1@sha256:aa', { Placement });
 
 test('a stack service keeps its digest and platforms after a failed lookup', () => {
-  expect(withKeptDigest(specOf('app:1'), pinned)?.spec).toEqual(pinned);
+  expect(withPreservedDigest(specOf('app:1'), pinned)?.spec).toEqual(pinned);
 });
 
 test.each<[string, unknown, unknown]>([
@@ -27,5 +27,5 @@ test.each<[string, unknown, unknown]>([
   ['a new service', specOf('app:1'), undefined],
   ['a malformed spec', specOf(7), pinned],
 ])('%s is applied as it was sent', (_, spec, before) => {
-  expect(withKeptDigest(spec, before)).toBeUndefined();
+  expect(withPreservedDigest(spec, before)).toBeUndefined();
 });
