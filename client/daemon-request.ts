@@ -2,7 +2,6 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { errorText } from '../domain/common/errors.ts';
-import { entryIn } from '../domain/common/maps.ts';
 import { engineApiMinor } from '../domain/common/requirements.ts';
 import { pause, systemClock, timeoutSignal } from '../lib/clock.ts';
 import { HttpError } from '../lib/http-error.ts';
@@ -257,7 +256,7 @@ export function withVersionCheck(host: DaemonHost): DaemonHost {
     ).Level;
   return {
     ...host,
-    versionCheck: entryIn(versionChecks, host.url, () => new VersionCheck(readLevel)),
+    versionCheck: versionChecks.getOrInsertComputed(host.url, () => new VersionCheck(readLevel)),
   };
 }
 

@@ -13,10 +13,9 @@ start_hosts() {
     say "the hosts are already running; run $0 --stop to start over"
     return
   fi
-  npx --no-install tsc -p tsconfig.bench.json
   mkdir -p "$MINE"
   : >"$MINE/trial.json"
-  setsid nohup node "$REPO/dist-test/test/trial/main.js" "$1" </dev/null >"$MINE/trial.json" 2>"$TRIAL_LOG" &
+  setsid nohup node "$REPO/test/trial/main.ts" "$1" </dev/null >"$MINE/trial.json" 2>"$TRIAL_LOG" &
   remember trial $!
   printf 'waiting for %s hosts, each with an engine and a daemon ' "$1"
   until [ -s "$MINE/trial.json" ]; do

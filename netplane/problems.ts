@@ -23,7 +23,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
     'load the kernel module nf_tables_bridge, or use a kernel with CONFIG_NF_TABLES_BRIDGE',
   ],
   [
-    /wake sleeping services/,
+    /do not wake services/,
     'check that `setpriv --pdeathsig KILL nft monitor trace` runs; natswarm starts it again',
   ],
   [

@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 /** `natswarm/sdk/testing`: a swarm in the test's process, with natswarm's own manager and agents and simulated containers. */
 import type { Manager } from '../actors/manager/manager.ts';
 import { jobNameOf } from '../api/operations/dispatch.ts';
@@ -168,6 +169,11 @@ export class TestSwarm {
     await Promise.allSettled(this.#connections.splice(0).map((connection) => connection.close()));
     this.#swarm.stop();
     this.#requireWorking();
+  }
+
+  /** Calls `close`, at the end of the block of an `await using` declaration. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   async #createClient(Name: string, Allow: readonly string[]): Promise<Client> {

@@ -4,7 +4,7 @@ import { repeatable } from '../../daemon/option-values.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { runAndExit } from '../reporting.ts';
 import { parseTimeoutMs } from '../time-flag.ts';
-import type { DeployOptions } from './deploy.ts';
+import type { DeployOptions } from './steps/context.ts';
 import { pruneOption, resolveImageOption } from './options.ts';
 
 const waitMs = 600_000;

@@ -1,6 +1,5 @@
 /** Finds out which logs of a period are gone, because their tasks were deleted. */
 import type { DataOf } from '../../domain/interface/events/schemas.ts';
-import { entryIn } from '../../domain/common/maps.ts';
 import { type ApiService, type ApiTask, withoutEvidence } from '../../domain/model/docker-api.ts';
 import { jobSuffix } from '../../domain/spec/job-template.ts';
 import { coversTask, type LogTarget, slotOf } from './selection.ts';
@@ -50,8 +49,9 @@ export class DeletedTasks {
       if (this.#ran.get(id) ?? state === 'running')
         this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
       this.#ran.delete(id);
-    } else if (state === 'starting') entryIn(this.#ran, id, () => Date.parse(time) < this.#untilMs);
-    else if (isNewEnd && hasRun) entryIn(this.#ran, id, () => true);
+    } else if (state === 'starting')
+      this.#ran.getOrInsertComputed(id, () => Date.parse(time) < this.#untilMs);
+    else if (isNewEnd && hasRun) this.#ran.getOrInsertComputed(id, () => true);
   }
 }
 

@@ -54,7 +54,7 @@ export interface AdaptOptions {
   readonly warn: (line: string) => void;
 }
 
-interface Adapted extends Pick<Portable, 'project' | 'volumes'> {
+export interface Adapted extends Pick<Portable, 'project' | 'volumes'> {
   readonly deployed: DeployedStack;
   readonly drifts: readonly NetworkDrift[];
 }

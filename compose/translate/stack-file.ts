@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { entryIn } from '../../domain/common/maps.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isRecord } from '../../domain/common/same-data.ts';
 import {
@@ -78,7 +77,9 @@ export function stackFile(project: ComposeProject, place: StackPlace): StackFile
   const noteOf =
     (object: string): Note =>
     (field, instead, kind) => {
-      entryIn(kind === 'remark' ? remarks : notes, instead, () => []).push({ object, field });
+      (kind === 'remark' ? remarks : notes)
+        .getOrInsertComputed(instead, () => [])
+        .push({ object, field });
     };
   const {
     services = {},

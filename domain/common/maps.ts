@@ -1,4 +1,4 @@
-/** Returns the key's value. If it is missing, creates and stores it first. */
+/** Does what `Map.getOrInsertComputed` does, for code that also runs in browsers which lack it. */
 export function entryIn<K, V>(
   map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
   key: K,

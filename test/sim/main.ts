@@ -108,7 +108,7 @@ async function main(): Promise<number> {
   } else {
     const first = Number(values.from ?? Math.floor(Math.random() * 2 ** 31));
     const jobs = Array.from({ length: Number(values.seeds) }, (_, i) => jobOf(first + i));
-    const worker = fileURLToPath(import.meta.resolve('./worker.js'));
+    const worker = fileURLToPath(import.meta.resolve('./worker.ts'));
     await runAll({ worker, processes: Number(values.processes), lost }, jobs, (report) => {
       reports.push(report);
       take(report);

@@ -57,7 +57,7 @@ const lookMs = 2_000;
 const healLimitMs = 120_000;
 const MB = 2 ** 20;
 const bounds = { p99: 3, memory: 1.5, diskMb: 64 } as const;
-const program = resolve(import.meta.dirname, 'intruder-main.js');
+const program = resolve(import.meta.dirname, 'intruder-main.ts');
 
 /** Three managers, two workers, and a host for the intruder; its program is not counted among the cluster's. */
 export async function soakHostile(

@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import type { TaskLine } from './merge.ts';
 
 interface Seen {
@@ -36,7 +35,7 @@ export class SeenLines {
     return (line) => {
       const { task, time, stream, text } = line;
       const seen = this.#of(task, '');
-      const marks = entryIn(ahead, seen, (): Seen['last'] => {
+      const marks = ahead.getOrInsertComputed(seen, (): Seen['last'] => {
         // if none of a stream's lines was read, its old ones are those that a tail has left out
         const start = { time: seen.first, length: -1 };
         return { stdout: start, stderr: start, ...seen.last };
@@ -50,7 +49,7 @@ export class SeenLines {
   }
 
   #of(task: string, first: string): Seen {
-    return entryIn(this.#tasks, task, () => ({ first, last: {} }));
+    return this.#tasks.getOrInsertComputed(task, () => ({ first, last: {} }));
   }
 
   /** Forgets all tasks except these. */

@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import { nodeNameOf } from '../../model/node-names.ts';
 import { isDown } from '../../model/node-state.ts';
 import type { Node } from '../../model/objects.ts';
@@ -12,7 +11,7 @@ export function portProblems(view: View): readonly Found[] {
   const nodesByPort = new Map<string, Node[]>();
   for (const node of view.list('node'))
     for (const key of (!isDown(node) && node.description?.sparedPorts) || [])
-      entryIn(nodesByPort, key, () => []).push(node);
+      nodesByPort.getOrInsertComputed(key, () => []).push(node);
   return [...nodesByPort].flatMap(([key, nodes]) =>
     Array.from(view.where('service', 'port', key), ({ id, spec }) => ({
       kind: 'port-in-use' as const,

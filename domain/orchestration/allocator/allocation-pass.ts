@@ -1,7 +1,7 @@
 import { assert } from '../../common/assert.ts';
 import { errorText } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
-import { addTo, entryIn } from '../../common/maps.ts';
+import { addTo } from '../../common/maps.ts';
 import {
   type AddressRange,
   addressRanges,
@@ -276,7 +276,7 @@ export class AllocationPass {
     const held = this.#heldByJobs.get(networkId) ?? 0;
     if (pool === undefined || held === 0) return undefined;
     if (held + 1 <= jobsShare * (held + pool.freeCount(this.#drawnFrom(pool)))) return undefined;
-    const hasServices = entryIn(this.#hasServices, networkId, () =>
+    const hasServices = this.#hasServices.getOrInsertComputed(networkId, () =>
       [...this.#view.where('service', 'network', networkId)].some((one) => !isJob(one)),
     );
     const network = this.#view.get('network', networkId)?.spec.Name ?? networkId;
@@ -294,7 +294,7 @@ export class AllocationPass {
     if (!(this.#awaitedIds ??= awaitedServiceIds(this.#view)).has(jobId)) return false;
     const isAllocated = ({ desired, status: { state } }: Task): boolean =>
       isWanted(desired) && state !== 'new' && !isTerminal(state);
-    return !entryIn(this.#hasTask, jobId, () =>
+    return !this.#hasTask.getOrInsertComputed(jobId, () =>
       [...this.#view.tasksOfService(jobId)].some(isAllocated),
     );
   }
@@ -325,7 +325,7 @@ export class AllocationPass {
   }
 
   #drawnFrom(pool: UniqueNumbers): Set<number> {
-    return entryIn(this.#drawn, pool, () => new Set());
+    return this.#drawn.getOrInsertComputed(pool, () => new Set());
   }
 
   #note(blocker: Blocker): void {

@@ -8,7 +8,6 @@ import {
   type TableRow,
   type TaskRow,
 } from '../../model/network-rows.ts';
-import { entryIn } from '../../common/maps.ts';
 
 /** The result of resolving a name for one container. `addresses` is empty if the name exists but nothing serves it now. */
 export interface Resolved {
@@ -369,7 +368,7 @@ const addressOf = (row: TableRow): string | undefined =>
   row.kind === 'task' ? row.address : row.kind === 'service' ? row.virtualIp : undefined;
 
 const add = (sets: Map<string, Set<string>>, name: string, key: string): unknown =>
-  entryIn(sets, name, () => new Set()).add(key);
+  sets.getOrInsertComputed(name, () => new Set()).add(key);
 
 function drop(sets: Map<string, Set<string>>, name: string, key: string): void {
   const set = sets.get(name);

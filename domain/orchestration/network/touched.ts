@@ -1,5 +1,4 @@
 import { isUnreachable, takesClients } from '../../model/node-state.ts';
-import { entryIn } from '../../common/maps.ts';
 import type { Node, Service, Task } from '../../model/objects.ts';
 import { isLiveOnNode } from '../../model/task-phase.ts';
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
@@ -22,7 +21,7 @@ export function touchedRows(
 ): ReadonlyMap<string, ReadonlySet<string>> {
   const touched = new Map<string, Set<string>>();
   const touch: Touch = (networkId, kind, id) =>
-    entryIn(touched, networkId, () => new Set()).add(rowKey({ kind, id }));
+    touched.getOrInsertComputed(networkId, () => new Set()).add(rowKey({ kind, id }));
   for (const change of applied) touchBy(change, view, touch);
   // whether a task on a node that is down gets clients depends on the other replicas
   const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));

@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import type { Node, Service, Task } from '../../model/objects.ts';
 import { sortedPorts } from '../../model/ports.ts';
 import type { EndpointSpec, TaskSpec } from '../../model/spec.ts';
@@ -70,7 +69,7 @@ export class DirtyCheck {
   isDirty(task: Task, node: Node | undefined): boolean {
     if (task.specVersion === this.#service.specVersion) return false;
     if (this.#moving.has(task.id) && isWanted(task.desired)) return true;
-    const difference = entryIn(this.#differences, task.specVersion, () =>
+    const difference = this.#differences.getOrInsertComputed(task.specVersion, () =>
       specDifference(this.#service, task),
     );
     if (difference.rest || (difference.registryAuth && !isPastPull(task))) return true;

@@ -2,7 +2,6 @@ import { isLostWith } from '../../model/node-state.ts';
 import { limits } from '../../common/limits.ts';
 import { scheduleOf } from '../../spec/labels/schedule.ts';
 import { nodeToAwait } from '../volume-placement/bound-data.ts';
-import { entryIn } from '../../common/maps.ts';
 import { isJob, jobRunOf } from '../../model/mode.ts';
 import type { Node, Service, Task } from '../../model/objects.ts';
 import { type Reason, ReasonCounts } from '../../model/reason.ts';
@@ -118,7 +117,7 @@ export class ServicePlanBuilder {
   }
 
   slot(key: SlotKey): Slot {
-    return entryIn(this.slots, key, () => ({ key, tasks: [] }));
+    return this.slots.getOrInsertComputed(key, () => ({ key, tasks: [] }));
   }
 
   /** Requests another plan at `at`, ms, or earlier. */

@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import type { Node, Service, Task } from '../../model/objects.ts';
 import { templateOf } from '../../model/template.ts';
 import { isLeaving, preemptionTest } from '../scheduler/displace.ts';
@@ -37,13 +36,15 @@ export class SuccessorPlaces {
 
   /** Reports whether the task's successor fits on one of the candidates, if need be after a preemption, and claims that capacity. */
   claim(service: Service, task: Task, isCandidate: (node: Node) => boolean): boolean {
-    return entryIn(this.#results, task.id, () => {
+    return this.#results.getOrInsertComputed(task.id, () => {
       const keepsVersion = isGated(service) || keepsOldVersions(service);
       const successor = {
         ...placeholderTask(service, 0, this.#now),
         ...(keepsVersion && templateOf(task)),
       };
-      const search = entryIn(this.#searches, groupKey(successor), () => this.#searchFor(successor));
+      const search = this.#searches.getOrInsertComputed(groupKey(successor), () =>
+        this.#searchFor(successor),
+      );
       return place(search, isCandidate);
     });
   }

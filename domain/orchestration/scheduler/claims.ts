@@ -1,5 +1,4 @@
 import { listIn } from '../../store/kinds/kind.ts';
-import { entryIn } from '../../common/maps.ts';
 import type { Node, Task } from '../../model/objects.ts';
 import type { DiscreteOrNamedResource } from '../../model/spec.ts';
 import type { View } from '../../store/view.ts';
@@ -30,7 +29,7 @@ export class Claims {
         ({ NamedResourceSpec: one }) => (one?.Kind === kind ? [one] : []),
       );
       if (named.length === 0) return [{ DiscreteResourceSpec: { Kind: kind, Value: count } }];
-      const taken = entryIn(this.#taken, node.id, () => this.#takenOn(node.id));
+      const taken = this.#taken.getOrInsertComputed(node.id, () => this.#takenOn(node.id));
       const free = named.filter((one) => !taken.has(`${kind}=${one.Value}`)).slice(0, count);
       for (const { Value } of free) taken.add(`${kind}=${Value}`);
       return free.map((NamedResourceSpec) => ({ NamedResourceSpec }));

@@ -1,5 +1,5 @@
 import { limits } from '../../common/limits.ts';
-import { addTo, entryIn, setNewest } from '../../common/maps.ts';
+import { addTo, setNewest } from '../../common/maps.ts';
 import { isSchedulable } from '../../model/node-state.ts';
 import type { Node } from '../../model/objects.ts';
 import { Capacity } from './capacity.ts';
@@ -59,7 +59,11 @@ export class LoadedNode {
   /** Adds a task's load to the totals by priority, or subtracts it. Only `NodeSet.add` and `NodeSet.remove` call it. */
   share({ needs, priority, active }: Load, sign: 1 | -1): void {
     const key = active ? priority : stoppingPriority;
-    const share = entryIn(this.#shares, key, () => ({ tasks: 0, nanoCpus: 0, memoryBytes: 0 }));
+    const share = this.#shares.getOrInsertComputed(key, () => ({
+      tasks: 0,
+      nanoCpus: 0,
+      memoryBytes: 0,
+    }));
     share.tasks += sign;
     share.nanoCpus += sign * needs.nanoCpus;
     share.memoryBytes += sign * needs.memoryBytes;

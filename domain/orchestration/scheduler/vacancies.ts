@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import { type Task, taskName } from '../../model/objects.ts';
 import { endedItself, isWaiting } from '../../model/task-phase.ts';
 import { currentIn } from '../replicas/exits.ts';
@@ -59,7 +58,7 @@ export class Keepers {
       tasks?.delete(before.id);
       if (tasks?.size === 0) this.#byNode.delete(from);
     }
-    if (after && to) entryIn(this.#byNode, to, () => new Map()).set(after.id, after);
+    if (after && to) this.#byNode.getOrInsertComputed(to, () => new Map()).set(after.id, after);
   }
 }
 
@@ -210,7 +209,9 @@ export class Vacancies {
 
   #vacanciesOn(host: LoadedNode): readonly Vacancy[] {
     const keepers = host.isReady ? this.#keepers.on(host.node.id) : undefined;
-    return keepers ? entryIn(this.#byNode, host.node.id, () => this.#granted(host, keepers)) : [];
+    return keepers
+      ? this.#byNode.getOrInsertComputed(host.node.id, () => this.#granted(host, keepers))
+      : [];
   }
 
   /**
@@ -247,7 +248,7 @@ export class Vacancies {
     const service = view.service(keeper.serviceId);
     if (service === undefined) return undefined;
     try {
-      const slots = entryIn(this.#slotsByService, service.id, () =>
+      const slots = this.#slotsByService.getOrInsertComputed(service.id, () =>
         slotsOf(service, view.tasksOfService(service.id)),
       );
       const slot = slots.get(keeper.slot);

@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import type { Task } from '../../model/objects.ts';
 import { isWaiting } from '../../model/task-phase.ts';
 import { priorityOf } from '../../spec/labels/read.ts';
@@ -60,7 +59,7 @@ export class WaitingTasks {
 
   /** Puts tasks back that were taken out. */
   restore(group: WaitingGroup, ids: readonly string[]): void {
-    const waiting = entryIn(this.#groups, group.key, () => group);
+    const waiting = this.#groups.getOrInsertComputed(group.key, () => group);
     waiting.ids = [...ids, ...waiting.ids];
   }
 

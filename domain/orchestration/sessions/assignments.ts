@@ -1,4 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
 import type { Task } from '../../model/objects.ts';
 import { isAssigned } from '../../model/task-phase.ts';
 import type { Applied } from '../../store/changes.ts';
@@ -34,12 +33,12 @@ export function assignmentChanges(
   const nodes = new Map<string, string[]>();
   for (const change of applied) {
     if (change.kind === 'evidence' && change.before !== undefined)
-      entryIn(nodes, change.before.task.nodeId, () => []).push(change.before.task.id);
+      nodes.getOrInsertComputed(change.before.task.nodeId, () => []).push(change.before.task.id);
     if (change.kind !== 'task') continue;
     const { before, after } = change;
     const task = isAssigned(after) ? after : isAssigned(before) ? before : undefined;
     if (task === undefined || !affectsAssignment(before, after)) continue;
-    entryIn(nodes, task.nodeId, () => []).push(task.id);
+    nodes.getOrInsertComputed(task.nodeId, () => []).push(task.id);
   }
   return nodes;
 }

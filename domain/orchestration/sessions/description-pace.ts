@@ -1,5 +1,4 @@
 import { limits } from '../../common/limits.ts';
-import { entryIn } from '../../common/maps.ts';
 import type { NodeDescription } from '../../model/objects.ts';
 import { sameJson } from '../../common/same-data.ts';
 import { TokenBucket } from '../../common/bucket.ts';
@@ -84,6 +83,8 @@ export class DescriptionPace {
   }
 
   #allowanceOf(nodeId: string, now: number): Allowance {
-    return entryIn(this.#allowances, nodeId, () => ({ bytes: new TokenBucket(bucket, now) }));
+    return this.#allowances.getOrInsertComputed(nodeId, () => ({
+      bytes: new TokenBucket(bucket, now),
+    }));
   }
 }

@@ -1,5 +1,4 @@
 import { limits } from '../../common/limits.ts';
-import { entryIn } from '../../common/maps.ts';
 import type { Task } from '../../model/objects.ts';
 import {
   type OwnPart,
@@ -122,7 +121,7 @@ export class Outbox {
   }
 
   #sizeOfTemplate(task: Task): number {
-    return entryIn(sizes, task.spec, () => this.#input.sizeOf(templateOf(task)));
+    return sizes.getOrInsertComputed(task.spec, () => this.#input.sizeOf(templateOf(task)));
   }
 
   #forget(id: string): void {

@@ -1,5 +1,4 @@
 import { listIn } from '../../store/kinds/kind.ts';
-import { entryIn } from '../../common/maps.ts';
 import { isGlobal } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
 import type { Mount } from '../../model/spec.ts';
@@ -36,13 +35,13 @@ export function volumeUses(view: View): VolumeUses {
     if (isGlobal(service) || isFinishedJob(service) || backupPlanOf(TaskTemplate)) continue;
     const mounts = [...localMountsOf(TaskTemplate), ...persistentAnonymousMountsOf(view, service)];
     for (const [name, mount] of directoryMountsOf(service))
-      entryIn(uses, name, () => []).push({ service, slot: firstSlotOf(service), mount });
+      uses.getOrInsertComputed(name, () => []).push({ service, slot: firstSlotOf(service), mount });
     const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
     for (const slot of isPerSlot ? claimantsOf(service) : [firstSlotOf(service)]) {
       for (const mount of mounts) {
         const { Source, Target = '' } = mount;
         const name = Source ? stableName(Source, slot) : anonymousVolumeName(slot, Target);
-        entryIn(uses, name, () => []).push({ service, slot, mount });
+        uses.getOrInsertComputed(name, () => []).push({ service, slot, mount });
       }
     }
   }
@@ -108,7 +107,7 @@ export function connectedGroups(
 ): readonly (readonly string[])[] {
   const byKey = new Map<string, string[]>();
   for (const name of names)
-    for (const key of keysOf(name)) entryIn(byKey, key, () => []).push(name);
+    for (const key of keysOf(name)) byKey.getOrInsertComputed(key, () => []).push(name);
   const open = new Set(names.toSorted());
   const groups: string[][] = [];
   for (const first of open) {

@@ -1,5 +1,4 @@
 import { compareText } from '../../common/ids.ts';
-import { entryIn } from '../../common/maps.ts';
 import { hasBackupLabels, labelsOfMount } from '../../spec/labels/mount.ts';
 import type { NextRun } from '../../spec/labels/schedule.ts';
 import { stackOf } from '../../spec/labels/stack.ts';
@@ -32,7 +31,7 @@ export class VolumeLabels {
   }
 
   of(volume: string): VolumeChoices {
-    return entryIn(this.#read, volume, () => this.#choices(volume));
+    return this.#read.getOrInsertComputed(volume, () => this.#choices(volume));
   }
 
   /**

@@ -1,5 +1,3 @@
-import { entryIn } from '../../common/maps.ts';
-
 /*
  * Finds where the files of a dump's tar archive belong in the volume. `pg_basebackup` archives a directory that may lie deep in the volume,
  * and `tar c /data` prefixes every name, so the archive's root is found by comparing both.
@@ -50,7 +48,9 @@ export class ArchiveMatcher {
     this.#common = end < 0 ? common : common.slice(0, end);
     if (!isFile || this.#count >= samplesMax) return;
     this.#count += 1;
-    entryIn(this.#samples, parts.at(-1) ?? '', () => []).push({ ...entry, path: parts.join('/') });
+    this.#samples
+      .getOrInsertComputed(parts.at(-1) ?? '', () => [])
+      .push({ ...entry, path: parts.join('/') });
   }
 
   /** Adds a file of the volume. It votes for each directory in which it would correspond to a sampled archive file. */
@@ -63,7 +63,7 @@ export class ArchiveMatcher {
       if (!whole.endsWith(rest)) continue;
       const top = whole.slice(1, -rest.length);
       if (!this.#votes.has(top) && this.#votes.size >= candidatesMax) continue;
-      const vote = entryIn(this.#votes, top, () => ({ top, files: 0, score: 0 }));
+      const vote = this.#votes.getOrInsertComputed(top, () => ({ top, files: 0, score: 0 }));
       vote.files += 1;
       vote.score += 1 + Number(sample.size === size) + Number(sample.modifiedAt === modifiedAt);
     }

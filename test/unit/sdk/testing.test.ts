@@ -108,3 +108,19 @@ test.each([
   const { value } = await swarm.events({ after: index, types: ['natswarm.task.*'] }).next();
   expect(value).toMatchObject({ type: `natswarm.task.${action}` });
 });
+
+test('`await using` closes a connection and a test swarm at the end of their blocks', async () => {
+  let outliving: Swarm;
+  {
+    await using own = await TestSwarm.start();
+    outliving = await own.connect({ name: 'outer', allow: ['read'] });
+    let inner: Swarm;
+    {
+      await using connection = await own.connect({ name: 'inner', allow: ['read'] });
+      inner = connection;
+    }
+    expect(await codeOf(inner.call('client.self', {}))).toBe('Unavailable');
+    expect(await outliving.call('client.self', {})).toMatchObject({ Name: 'outer' });
+  }
+  expect(await codeOf(outliving.call('client.self', {}))).toBe('Unavailable');
+});

@@ -93,7 +93,7 @@ test('the leader’s answer counts, whatever it is', async () => {
   const { forwards } = await build();
   const forward = { id: 'a', epoch: 1 };
   const answer = (outcome: { result: unknown; index: number } | undefined) =>
-    forwards.run(forward, () => Promise.resolve({ asked }), limitMs);
+    forwards.run(forward, () => Promise.resolve({ outcome }), limitMs);
   expect(await answer({ result: 'x', index: 7 })).toEqual({ result: 'x', index: 7 });
   expect(await answer(undefined)).toBeUndefined();
   const refused = forwards.run(forward, () => Promise.reject(new Error('name in use')), limitMs);
