@@ -1,5 +1,6 @@
 import type Docker from 'dockerode';
 import { abortedError, EngineError, type ImagePull } from '../actors/agent/ports/executor.ts';
+import { fetchFailure, type FetchResult } from '../actors/agent/ports/fetch-result.ts';
 import { limits } from '../domain/common/limits.ts';
 import { setNewest } from '../domain/common/maps.ts';
 import { registryOf } from '../domain/spec/image.ts';
@@ -75,7 +76,7 @@ export class Images {
 
   /**
    * Pulls a newer image behind a tag. A failure is not an error here: create reports a missing image. A silent registry delays
-   * the first caller that has the image by `pullAnswerMs`, and no other one for `registryRetryMs`. Pinned references are never
+   * the first caller that has the image by `pullResponseMs`, and no other one for `registryRetryMs`. Pinned references are never
    * refreshed. Resolves with whether the image is the registry's.
    */
   async refresh(image: string, auth: string | undefined, scope: AbortSignal): Promise<boolean> {
@@ -86,19 +87,13 @@ export class Images {
     return (await this.#pull(image, auth, scope)).failure === undefined;
   }
 
-  /**
-   * Pulls a missing image. Resolves with undefined if it is now present, otherwise with the reason. Rejects if the engine is unavailable.
-   */
-  async fetch(
-    image: string,
-    auth: string | undefined,
-    scope: AbortSignal,
-  ): Promise<string | undefined> {
-    if (isImageId(image)) return '';
+  /** Pulls a missing image. Resolves with `not-found` for an image ID, which cannot be pulled. Rejects if the engine is unavailable. */
+  async fetch(image: string, auth: string | undefined, scope: AbortSignal): Promise<FetchResult> {
+    if (isImageId(image)) return 'not-found';
     const before = this.#remembered(image, auth)?.failure;
     const failure = before ?? (await this.#pull(image, auth, scope)).failure;
     if (failure?.retryable === true) throw failure;
-    return failure?.message;
+    return failure === undefined ? 'fetched' : fetchFailure(failure.message);
   }
 
   /** Returns a pull for a release. It discards cached results, because the user may just have pushed the image. */
@@ -268,18 +263,18 @@ export async function refreshWithAny(
   return false;
 }
 
-/** Tries each credential until a pull succeeds. Resolves with undefined if one does, and otherwise with the first failure. */
+/** Tries each credential until a pull succeeds. If none does, it resolves with the first failure. */
 export async function fetchWithAny(
   images: Pick<Images, 'fetch'>,
   image: string,
   credentials: Credentials,
   scope: AbortSignal,
-): Promise<string | undefined> {
-  let first: string | undefined;
+): Promise<FetchResult> {
+  let first: FetchResult | undefined;
   for (const auth of credentials) {
-    const failure = await images.fetch(image, auth, scope);
-    if (failure === undefined) return undefined;
-    first ??= withLoginAdvice(image, failure);
+    const result = await images.fetch(image, auth, scope);
+    if (result === 'fetched') return result;
+    first ??= result === 'not-found' ? result : { error: withLoginAdvice(image, result.error) };
   }
-  return first;
+  return first ?? 'fetched';
 }

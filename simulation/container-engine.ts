@@ -21,7 +21,7 @@ export interface Program {
   readonly health?: 'healthy' | 'unhealthy' | 'sick later';
 }
 
-type Operation = 'look' | 'create' | 'start' | 'stop' | 'remove';
+type Operation = 'inspect' | 'create' | 'start' | 'stop' | 'remove';
 export interface SimulatedEngineOptions {
   readonly clock: Clock;
   /** A seeded source of randomness. It decides latencies, and whether calls that a dying engine interrupts take effect. */
@@ -53,7 +53,7 @@ export interface Container {
 }
 
 const latenciesMs: Readonly<Record<Operation, readonly [number, number]>> = {
-  look: [0.5, 3],
+  inspect: [0.5, 3],
   create: [20, 80],
   start: [80, 300],
   stop: [20, 60],

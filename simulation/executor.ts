@@ -14,6 +14,7 @@ import {
   NoContainer,
   onlyHealthy,
 } from '../actors/agent/ports/executor.ts';
+import { fetchErrorText, type FetchResult } from '../actors/agent/ports/fetch-result.ts';
 import { type ControllerHooks, noHooks } from '../actors/agent/ports/hooks.ts';
 import { EarlyExit, exitError } from '../actors/agent/task-status.ts';
 import { toFrames, type LogChunk } from '../domain/monitoring/logs/frames.ts';
@@ -35,7 +36,7 @@ class SimulatedExecutor implements Executor {
   }
 
   #usage(taskId: string, scope: AbortSignal): Promise<ContainerUsage> {
-    return this.#engine.call('look', taskId, scope, () => {
+    return this.#engine.call('inspect', taskId, scope, () => {
       const container = this.#engine.get(taskId);
       return container === undefined
         ? new NoContainer(`of task ${taskId}`)
@@ -44,7 +45,7 @@ class SimulatedExecutor implements Executor {
   }
 
   describe(scope: AbortSignal): Promise<NodeDescription> {
-    return this.#engine.call('look', '', scope, () => this.#engine.description);
+    return this.#engine.call('inspect', '', scope, () => this.#engine.description);
   }
 
   controller(task: Task, hooks: ControllerHooks = noHooks): Controller {
@@ -56,14 +57,15 @@ class SimulatedExecutor implements Executor {
     const engine = this.#engine;
     return {
       refresh: async () => false,
-      isPresent: (scope) => engine.call('look', '', scope, () => !engine.missingImages.has(image)),
-      fetch: async () => 'not found',
+      isPresent: (scope) =>
+        engine.call('inspect', '', scope, () => !engine.missingImages.has(image)),
+      fetch: async () => ({ error: 'not found' }),
       bytes: () => 0,
     };
   }
 
   taskIds(nodeId: string, scope: AbortSignal): Promise<readonly string[]> {
-    return this.#engine.call('look', '', scope, () =>
+    return this.#engine.call('inspect', '', scope, () =>
       [...this.#engine.all()].filter((c) => c.task.nodeId === nodeId).map((c) => c.task.id),
     );
   }
@@ -80,7 +82,7 @@ class SimulatedExecutor implements Executor {
   ): AsyncIterable<Uint8Array> {
     const engine = this.#engine;
     try {
-      const container = await engine.call('look', task.id, scope, () => engine.get(task.id));
+      const container = await engine.call('inspect', task.id, scope, () => engine.get(task.id));
       if (container === undefined) throw new NoContainer(`of task ${task.id}`);
       const wanted = ({ stream }: LogChunk): boolean => options[stream];
       // As in Docker, the tail is taken before the log is filtered by stream.
@@ -101,7 +103,7 @@ class SimulatedExecutor implements Executor {
   }
 
   check(scope: AbortSignal): Promise<void> {
-    return this.#engine.call('look', '', scope, () => undefined);
+    return this.#engine.call('inspect', '', scope, () => undefined);
   }
 
   ready(scope: AbortSignal): Promise<void> {
@@ -135,15 +137,16 @@ class SimulatedController implements Controller {
 
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     await this.#hooks.prepare(this.#task, host, scope);
-    const pull = async (): Promise<string> => 'not found';
+    const pull = async (): Promise<FetchResult> => ({ error: 'not found' });
     const pinned = await this.#hooks.pinnedImage(this.#task, { ...host, pull }, scope);
     try {
       return await this.#create(scope, pinned?.id);
     } catch (error) {
       if (!(error instanceof EngineError) || !error.message.startsWith('No such image'))
         throw error;
-      const failure = await this.#hooks.image(this.#task, scope);
-      if (failure !== undefined) throw new EngineError(`${error.message}: ${failure}`, false);
+      const result = await this.#hooks.image(this.#task, scope);
+      if (result !== 'fetched')
+        throw new EngineError(`${error.message}: ${fetchErrorText(result)}`, false);
       return this.#create(scope);
     }
   }
@@ -220,7 +223,9 @@ class SimulatedController implements Controller {
   }
 
   #inspect(scope: AbortSignal): Promise<Container | undefined> {
-    return this.#engine.call('look', this.#task.id, scope, () => this.#engine.get(this.#task.id));
+    return this.#engine.call('inspect', this.#task.id, scope, () =>
+      this.#engine.get(this.#task.id),
+    );
   }
 
   async #watch<T>(

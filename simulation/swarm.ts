@@ -128,7 +128,7 @@ export class SimulatedSwarm {
         this.brokenImages.has(Image) ? { broken: `the test has made image ${Image} fail` } : {},
       description: { hostname },
       hasDistinctIds: true,
-      latencyMs: { look: callMs, create: callMs, start: callMs, stop: callMs, remove: callMs },
+      latencyMs: { inspect: callMs, create: callMs, start: callMs, stop: callMs, remove: callMs },
     });
     return { id: this.#random.id(), hostname, engine, process: new SimProcess(this.#clock) };
   }

@@ -7,6 +7,7 @@ import type { FetchReport } from '../../domain/model/release.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { untilDone } from '../../lib/scopes.ts';
 import type { Executor, ImagePull } from './ports/executor.ts';
+import { fetchFailure, type FetchResult } from './ports/fetch-result.ts';
 import type { ImageExchange, ImageProgress } from './ports/images.ts';
 import { isRetryable } from './task-status.ts';
 
@@ -106,20 +107,20 @@ export class Prefetcher {
     if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope)))
       return { state: 'here' };
     const places = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
-    const failures: string[] = [];
+    const errors: string[] = [];
     for (const get of isPinned ? places.toReversed() : places) {
-      const failure = await get();
-      if (failure === undefined) return { state: 'here' };
-      failures.push(failure);
+      const result = await get();
+      if (result === 'fetched') return { state: 'here' };
+      if (result !== 'not-found') errors.push(result.error);
     }
-    return { state: 'failed', error: failures.filter(Boolean).join('; ') || 'no such image' };
+    return { state: 'failed', error: errors.join('; ') || 'no such image' };
   }
 
-  /** Fetches the image from other nodes. Resolves with undefined on success, otherwise with the reason, or '' if no node offers it. */
-  async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<string | undefined> {
+  /** Fetches the image from other nodes. Resolves with `not-found` if no node offers it. */
+  async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<FetchResult> {
     const { images } = this.#ports;
     const { prefetch: image, sources: first } = transfer.request;
-    if (images === undefined || first.length === 0) return '';
+    if (images === undefined || first.length === 0) return 'not-found';
     const sources = async (): Promise<PrefetchRequest['sources']> =>
       transfer.request.sources.length > 0 ? transfer.request.sources : first;
     const onProgress = ({ percent }: ImageProgress): void => {
@@ -127,10 +128,10 @@ export class Prefetcher {
     };
     try {
       await images.fetch(image, sources, onProgress, scope);
-      return undefined;
+      return 'fetched';
     } catch (error) {
       if (isRetryable(error)) throw error;
-      return errorText(error);
+      return fetchFailure(errorText(error));
     }
   }
 }

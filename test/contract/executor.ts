@@ -256,7 +256,7 @@ export function executorContract(name: string, start: () => Promise<ExecutorHarn
         false,
       ]);
       expect(await missing.refresh(scope())).toBe(false);
-      expect(await missing.fetch(scope())).toMatch(/\w/);
+      expect(await missing.fetch(scope())).toEqual({ error: expect.stringMatching(/\w/) });
     });
 
     test("a missing image is the task's failure, in the engine's words", async () => {

@@ -12,6 +12,7 @@ import { dispatchLabels } from '../../../domain/spec/job-template.ts';
 import { backoffMs } from '../../../lib/async.ts';
 import { pause } from '../../../lib/clock.ts';
 import { abortedError, EngineError } from '../ports/executor.ts';
+import { fetchErrorText, fetchFailure, type FetchResult } from '../ports/fetch-result.ts';
 import type { PullingHost, TaskHook } from '../ports/hooks.ts';
 import type { ImageExchange, ImageProgress, LocatedImage } from '../ports/images.ts';
 import type { WaitingPorts } from '../uplink.ts';
@@ -34,15 +35,15 @@ export class ImagesHook implements TaskHook {
     this.#images = images;
   }
 
-  async image(task: Task, scope: AbortSignal): Promise<string | undefined> {
+  async image(task: Task, scope: AbortSignal): Promise<FetchResult> {
     // only registries know images by digest
-    if (task.spec.ContainerSpec.Image.includes('@')) return '';
+    if (task.spec.ContainerSpec.Image.includes('@')) return 'not-found';
     const wait = this.#waiter(task, scope);
     for (let tries = 1; ; tries += Number(this.#ports.hasSession())) {
       const { sources, error } = await this.#search(task, []);
       if (sources.length > 0) return this.#fetch(task, sources, scope);
-      if (error === undefined) return '';
-      if (tries === searchesMax) return `other nodes could not be searched: ${error}`;
+      if (error === undefined) return 'not-found';
+      if (tries === searchesMax) return { error: `other nodes could not be searched: ${error}` };
       await wait(error);
     }
   }
@@ -70,17 +71,20 @@ export class ImagesHook implements TaskHook {
         await wait(error);
         continue;
       }
-      const failure =
-        sources.length === 0 ? buildMissingMessage : await this.#fetch(task, sources, scope);
-      const fetched = failure === undefined ? await this.#images.locate(image, pins) : undefined;
+      const isBuildMissing = sources.length === 0;
+      const transfer = isBuildMissing
+        ? { error: buildMissingMessage }
+        : await this.#fetch(task, sources, scope);
+      const fetched = transfer === 'fetched' ? await this.#images.locate(image, pins) : undefined;
       if (fetched !== undefined) return fetched;
       // Nodes do not serve images that came from a registry, so the registry may still have this one.
-      const refusal = await pull();
-      if (refusal === undefined) return undefined;
-      const reason = `${failure ?? 'a node sent another image'}; the registry: ${refusal}`;
+      const pulled = await pull();
+      if (pulled === 'fetched') return undefined;
+      const failure =
+        transfer === 'fetched' ? 'a node sent another image' : fetchErrorText(transfer);
+      const reason = `${failure}; the registry: ${fetchErrorText(pulled)}`;
       // after a failed transfer the task may do better on another node
-      if (failure !== buildMissingMessage)
-        throw new EngineError(`cannot get ${image}: ${reason}`, false);
+      if (!isBuildMissing) throw new EngineError(`cannot get ${image}: ${reason}`, false);
       await wait(reason, 'build-missing');
     }
   }
@@ -102,12 +106,12 @@ export class ImagesHook implements TaskHook {
     };
   }
 
-  /** Fetches the task's image from other nodes. Resolves with undefined on success, otherwise with the reason. */
+  /** Fetches the task's image from other nodes. */
   async #fetch(
     task: Task,
     first: readonly ImageSource[],
     scope: AbortSignal,
-  ): Promise<string | undefined> {
+  ): Promise<FetchResult> {
     const { clock, note } = this.#ports;
     const { Image: image } = task.spec.ContainerSpec;
     let known = first;
@@ -127,10 +131,10 @@ export class ImagesHook implements TaskHook {
     };
     try {
       await this.#images.fetch(image, sources, onProgress, scope);
-      return undefined;
+      return 'fetched';
     } catch (error) {
       if (scope.aborted) throw abortedError();
-      return errorText(error);
+      return fetchFailure(errorText(error));
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Task } from '../../../domain/model/objects.ts';
 import { background, type Report } from '../../../lib/report.ts';
+import type { FetchFailure, FetchResult } from '../ports/fetch-result.ts';
 import type {
   ContainerHost,
   ContainerParts,
@@ -86,15 +87,15 @@ export class TaskHooks implements ControllerHooks {
     };
   }
 
-  /** Tries each hook in turn until one has fetched the image. Returns undefined on success, otherwise the first reason, or ''. */
-  async image(task: Task, scope: AbortSignal): Promise<string | undefined> {
-    let reason = '';
+  /** Tries each hook in turn until one has fetched the image. If none has, it returns the first error, or `not-found` if there is none. */
+  async image(task: Task, scope: AbortSignal): Promise<FetchResult> {
+    let failure: FetchFailure = 'not-found';
     for (const hook of this.#hooks) {
-      const failure = hook.image === undefined ? '' : await hook.image(task, scope);
-      if (failure === undefined) return undefined;
-      reason ||= failure;
+      const result = hook.image === undefined ? 'not-found' : await hook.image(task, scope);
+      if (result === 'fetched') return result;
+      if (failure === 'not-found') failure = result;
     }
-    return reason;
+    return failure;
   }
 
   async pinnedImage(

@@ -4,6 +4,7 @@ import type { ContainerStatus, NodeDescription, Task } from '../../../domain/mod
 import type { PortConfig } from '../../../domain/model/spec.ts';
 import type { PredecessorStop } from '../../../domain/orchestration/volume-placement/predecessors.ts';
 import type { StoredList } from './agent.ts';
+import type { FetchResult } from './fetch-result.ts';
 import type { ControllerHooks } from './hooks.ts';
 import type { LocalNetworks } from './networks.ts';
 
@@ -100,8 +101,8 @@ export interface ImagePull {
   /** Pulls a tag's newest image, unless the registry is known to be unresponsive. Resolves with whether it did. */
   refresh(scope: AbortSignal): Promise<boolean>;
   isPresent(scope: AbortSignal): Promise<boolean>;
-  /** Pulls the image. Resolves with undefined on success, otherwise with the reason. Rejects if the engine is unavailable. */
-  fetch(scope: AbortSignal): Promise<string | undefined>;
+  /** Pulls the image. Rejects if the engine is unavailable. */
+  fetch(scope: AbortSignal): Promise<FetchResult>;
   /** Returns how many bytes the running pull has downloaded. */
   bytes(): number;
 }

@@ -3,6 +3,7 @@ import type { Validity } from '../../../domain/managers/ca/renewal.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import type { FileTarget } from '../../../domain/model/spec.ts';
 import type { TemplateNode } from '../../../domain/spec/template/data.ts';
+import type { FetchResult } from './fetch-result.ts';
 import type { LocatedImage } from './images.ts';
 import type { ContainerEndpoint, EngineDns, LocalEndpoint } from './networks.ts';
 
@@ -66,8 +67,8 @@ export interface ContainerHost {
 }
 
 export interface PullingHost extends ContainerHost {
-  /** Pulls the task's image from its registry. Resolves with undefined on success, otherwise with the reason. */
-  readonly pull: () => Promise<string | undefined>;
+  /** Pulls the task's image from its registry. */
+  readonly pull: () => Promise<FetchResult>;
 }
 
 /** Lifecycle callbacks that provide what tasks need besides their containers. Each step may run again after a restart of the agent. */
@@ -76,8 +77,8 @@ export interface TaskHook {
   assigned?(task: Task, scope: AbortSignal): Promise<void>;
   /** Runs before the container is created. An `EngineError` fails the task, or delays it if it is `retryable`. */
   prepare?(task: Task, host: ContainerHost, scope: AbortSignal): Promise<ContainerParts>;
-  /** Fetches an image that no registry has served. Resolves with undefined on success, otherwise with the reason, which may be empty. */
-  image?(task: Task, scope: AbortSignal): Promise<string | undefined>;
+  /** Fetches an image that no registry has served. */
+  image?(task: Task, scope: AbortSignal): Promise<FetchResult>;
   /**
    * Runs when no registry has served the task's image. Waits for the build that the service has pinned, and resolves with it.
    * Resolves with undefined if the image should be looked up by its name instead. Rejects with an `EngineError`.
@@ -105,7 +106,7 @@ export type ControllerHooks = Required<
 >;
 export const noHooks: ControllerHooks = {
   prepare: async () => ({}),
-  image: async () => '',
+  image: async () => 'not-found',
   pinnedImage: async () => undefined,
   starting: async () => undefined,
   started: async () => undefined,

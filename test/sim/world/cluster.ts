@@ -162,7 +162,13 @@ export class Cluster {
         resources: { nanoCpus: 4e9, memoryBytes: 4 * 2 ** 30 },
       },
       hasDistinctIds: this.servesClients,
-      latencyMs: { look: latency, create: latency, start: latency, stop: latency, remove: latency },
+      latencyMs: {
+        inspect: latency,
+        create: latency,
+        start: latency,
+        stop: latency,
+        remove: latency,
+      },
     });
     engine.interfere = (operation, taskId) => {
       if (operation !== 'create') return undefined;

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { EngineError } from '../../../actors/agent/ports/executor.ts';
+import type { FetchFailure, FetchResult } from '../../../actors/agent/ports/fetch-result.ts';
 import { type ControllerHooks, noHooks } from '../../../actors/agent/ports/hooks.ts';
 import type { Task } from '../../../domain/model/objects.ts';
 import { DockerController, type Shared } from '../../../engine/docker-controller.ts';
@@ -16,7 +17,7 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
   const waiting: (() => void)[] = [];
   const images: string[] = [];
   const credentials: (string | undefined)[] = [];
-  let fetched: string | undefined;
+  let fetched: FetchResult = 'fetched';
   const shared: Shared = {
     docker: client.docker,
     logLimits: {
@@ -64,8 +65,8 @@ function harness(task: Task = taskOf(), hooks: ControllerHooks = noHooks) {
       count += 1;
       for (const wake of waiting.splice(0)) wake();
     },
-    failFetch: (reason: string) => {
-      fetched = reason;
+    failFetch: (failure: FetchFailure) => {
+      fetched = failure;
     },
   };
 }
@@ -107,13 +108,13 @@ test('a missing image is fetched, and create tried once more', async () => {
 test('an image that cannot be had is told with its reason', async () => {
   const h = harness();
   h.client.on('POST create', noImage(), noImage());
-  h.failFetch('denied');
+  h.failFetch({ error: 'denied' });
   const failure = new EngineError(
     'No such image: web:1: denied (if the image is private, run "natswarm registry login docker.io")',
     false,
   );
   await expect(h.controller.prepare(scope())).rejects.toEqual(failure);
-  h.failFetch('');
+  h.failFetch('not-found');
   await expect(h.controller.prepare(scope())).rejects.toMatchObject({
     message: 'No such image: web:1',
   });

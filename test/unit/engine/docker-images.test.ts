@@ -56,19 +56,19 @@ test('a failed attempt is no error of a refresh; it is reported and remembered',
   const h = harness();
   h.client.on('POST create', ended({ errorDetail: {}, error: 'denied' }));
   await h.images.refresh('web:1', undefined, scope());
-  expect(await h.images.fetch('web:1', undefined, scope())).toBe('denied');
+  expect(await h.images.fetch('web:1', undefined, scope())).toEqual({ error: 'denied' });
   expect(pulls(h.client)).toBe(1);
   expect(h.reports).toEqual([{ event: 'image_not_pulled', image: 'web:1', error: 'denied' }]);
   h.clock.advance(limits.pullRememberedMs);
   h.client.on('POST create', reply(404, 'not found'));
-  expect(await h.images.fetch('web:1', undefined, scope())).toBe('not found');
+  expect(await h.images.fetch('web:1', undefined, scope())).toEqual({ error: 'not found' });
 });
 
 test('what is gone again after a good attempt is pulled once more', async () => {
   const h = harness();
   h.client.on('POST create', ended(), ended());
   await h.images.refresh('web:1', undefined, scope());
-  expect(await h.images.fetch('web:1', undefined, scope())).toBeUndefined();
+  expect(await h.images.fetch('web:1', undefined, scope())).toBe('fetched');
   expect(pulls(h.client)).toBe(2);
 });
 
@@ -77,8 +77,8 @@ test('a pinned image is pulled only when it is missing, an image ID never', asyn
   await h.images.refresh(pinned, undefined, scope());
   expect(pulls(h.client)).toBe(0);
   h.client.on('POST create', ended());
-  expect(await h.images.fetch(pinned, undefined, scope())).toBeUndefined();
-  expect(await h.images.fetch(`sha256:${'a'.repeat(64)}`, undefined, scope())).toBe('');
+  expect(await h.images.fetch(pinned, undefined, scope())).toBe('fetched');
+  expect(await h.images.fetch(`sha256:${'a'.repeat(64)}`, undefined, scope())).toBe('not-found');
   expect(pulls(h.client)).toBe(1);
 });
 
@@ -87,7 +87,7 @@ test('offline only an image that is missing is pulled', async () => {
   await h.images.refresh('web:1', undefined, scope());
   expect(h.client.calls).toEqual([]);
   h.client.on('POST create', ended());
-  expect(await h.images.fetch('web:1', undefined, scope())).toBeUndefined();
+  expect(await h.images.fetch('web:1', undefined, scope())).toBe('fetched');
   expect(pulls(h.client)).toBe(1);
 });
 
@@ -160,7 +160,7 @@ test('it is asked again when the time is over, and remembered again if it is sil
 test('what the engine does not have is asked for all the same, and an answer ends the silence', async () => {
   const h = await silent();
   h.client.on('POST create', ended({ error: 'denied' }), ended());
-  expect(await h.images.fetch('db:1', undefined, scope())).toBe('denied');
+  expect(await h.images.fetch('db:1', undefined, scope())).toEqual({ error: 'denied' });
   await h.images.refresh('web:2', undefined, scope());
   expect(pulls(h.client)).toBe(3);
 });
@@ -228,7 +228,7 @@ test('who lacks the image waits as long as it takes, and so does who hears of pr
   missing.clock.advance(limits.pullResponseMs);
   await settle();
   slow.end();
-  expect(await fetched).toBeUndefined();
+  expect(await fetched).toBe('fetched');
 
   const present = harness();
   const stream = new TestStream();
@@ -270,6 +270,6 @@ test('an engine that is away says nothing of the registry', async () => {
   h.client.on('POST create', away, away, ended());
   await h.images.refresh('web:1', undefined, scope());
   await expect(h.images.fetch('web:1', undefined, scope())).rejects.toEqual(away);
-  expect(await h.images.fetch('web:1', undefined, scope())).toBeUndefined();
+  expect(await h.images.fetch('web:1', undefined, scope())).toBe('fetched');
   expect(h.reports).toEqual([]);
 });

@@ -33,7 +33,7 @@ beforeEach(() => {
   const imagePull = (): ImagePull => ({
     refresh: async () => false,
     isPresent: async () => false,
-    fetch: async () => 'denied',
+    fetch: async () => ({ error: 'denied' }),
     bytes: () => 7,
     ...steps,
   });
@@ -78,7 +78,7 @@ test('transfers are bounded, and end when no leader asks about them', async () =
   steps = {
     fetch: (own) => {
       pulls.push(own);
-      return aborted(own);
+      return aborted(own).then(() => 'fetched');
     },
   };
   const many = range(0, 2 * limits.imagePushesMax).map((n) => ask({ prefetch: `web:${n}` }));

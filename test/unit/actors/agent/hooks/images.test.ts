@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { ImagesHook } from '../../../../../actors/agent/hooks/images.ts';
 import { EngineError } from '../../../../../actors/agent/ports/executor.ts';
+import type { FetchResult } from '../../../../../actors/agent/ports/fetch-result.ts';
 import type { ImageExchange, LocatedImage } from '../../../../../actors/agent/ports/images.ts';
 import { imageOffer } from '../../../../support/image-offer.ts';
 import { VirtualClock } from '../../../../../simulation/virtual-clock.ts';
@@ -40,7 +41,7 @@ function build(answer: () => unknown, fetch: ImageExchange['fetch']) {
 
 async function run(
   ...parts: Parameters<typeof build>
-): Promise<{ result: string | undefined; notes: readonly string[] }> {
+): Promise<{ result: FetchResult; notes: readonly string[] }> {
   const { hook, task, notes } = build(...parts);
   return { result: await settleOn(clock, hook.image(task, new AbortController().signal)), notes };
 }
@@ -54,7 +55,7 @@ test('the task shows how far the image has come, not more often than users read'
       onProgress({ from, percent: 41 });
     },
   );
-  expect(result).toBeUndefined();
+  expect(result).toBe('fetched');
   expect(notes).toEqual(['t1: fetching app:1 from two, 40 %']);
 });
 
@@ -68,11 +69,13 @@ test('the progress names no sender until a node sends', async () => {
 
 test('a search without a response is not taken for an image that no node has', async () => {
   const never: ImageExchange['fetch'] = () => Promise.reject(new Error('not to be called'));
-  expect((await run(() => ({ ok: true, sources: [] }), never)).result).toBe('');
+  expect((await run(() => ({ ok: true, sources: [] }), never)).result).toBe('not-found');
   const silent = (): never => {
     throw new Error('no responder');
   };
-  expect((await run(silent, never)).result).toContain('no manager responded');
+  expect((await run(silent, never)).result).toEqual({
+    error: expect.stringContaining('no manager responded'),
+  });
 });
 
 test('a transfer that fails says why', async () => {
@@ -80,14 +83,14 @@ test('a transfer that fails says why', async () => {
     () => ({ ok: true, sources: [source] }),
     () => Promise.reject(new EngineError('no room', false)),
   );
-  expect(result).toBe('no room');
+  expect(result).toEqual({ error: 'no room' });
 });
 
 const Platform = { Architecture: 'x86_64', OS: 'linux' };
 const host = {
   node: { Hostname: 'one', Platform },
   root: { uid: 0, gid: 0 },
-  pull: async () => 'denied',
+  pull: async () => ({ error: 'denied' }),
 };
 const { signal } = new AbortController();
 
@@ -114,6 +117,6 @@ test('after a failed transfer the registry decides', async () => {
   );
   await expect(hook.pinnedImage(task, host, signal)).rejects.toThrow(/no room.*denied/);
   expect(
-    await hook.pinnedImage(task, { ...host, pull: async () => undefined }, signal),
+    await hook.pinnedImage(task, { ...host, pull: async () => 'fetched' }, signal),
   ).toBeUndefined();
 });
