@@ -51,8 +51,11 @@ export async function drain(
     const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
     const isTimedOut = clock.now() - began >= limitMs;
     const open = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
-    if (open === undefined || (open === 'unknown' && isTimedOut)) return;
-    if (open === 'unknown' || (!terms?.isDropped && !isTimedOut)) continue;
+    const hasExited = open === undefined;
+    const isUnlisted = open === 'unknown';
+    if (hasExited || (isUnlisted && isTimedOut)) return;
+    const isStillRouted = !terms?.isDropped;
+    if (isUnlisted || (isStillRouted && !isTimedOut)) continue;
     sorter ??= new StreamSorter(limitMs);
     const clientConnections = open.filter((one) => !isProbe(one));
     const streams = sorter.streamsIn(clientConnections, clock.now(), isTimedOut);

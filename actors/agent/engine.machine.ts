@@ -13,11 +13,11 @@ export interface EnginePorts {
 const restMs = 2_000;
 const retryMs = 500;
 /** Timeout of a ping, ms. */
-const answerLimitMs = 2_000;
+const pingTimeoutMs = 2_000;
 /** The engine counts as unavailable after this time without a response, ms. Most engine restarts take less. */
 const awayMs = 5_000;
 
-const pingTimeoutMessage = `the engine is unavailable: no response to a ping in ${answerLimitMs / 1_000} s`;
+const pingTimeoutMessage = `the engine is unavailable: no response to a ping in ${pingTimeoutMs / 1_000} s`;
 
 const pinging = {
   initial: 'waiting',
@@ -37,7 +37,7 @@ const pinging = {
         },
       },
       after: {
-        answerLimitMs: {
+        pingTimeoutMs: {
           target: 'pausing',
           actions: { type: 'note', params: { error: pingTimeoutMessage } },
         },
@@ -57,7 +57,7 @@ export const engineMachine = setup({
     reportAway: provided(),
     reportBack: provided(),
   },
-  delays: { restMs, retryMs, answerLimitMs, awayMs },
+  delays: { restMs, retryMs, pingTimeoutMs, awayMs },
 }).createMachine({
   id: 'engine',
   context: { error: '' },

@@ -9,6 +9,7 @@ import { feedLogic, type StreamPorts } from './feed.machine.ts';
 import type { AgentPartPorts } from './ports/agent.ts';
 
 interface Opening {
+  /** The request's kind. `ask` is its name on the wire. */
   readonly ask: 'open';
   readonly stream: string;
 }
@@ -62,7 +63,7 @@ export class FeedHandler<Open extends Opening> {
     const feed = this.#feeds.get(request.stream);
     if (feed === undefined) return reply(refusal('NotFound', 'unknown stream'));
     if (request.ask === 'next' || request.ask === 'write')
-      feed.send({ type: request.ask, ask: { ...request, reply } });
+      feed.send({ type: request.ask, request: { ...request, reply } });
     else feed.send({ type: request.ask, reply });
   }
 

@@ -23,15 +23,15 @@ export type WriteRequest = Omit<TunnelWrite, 'ask' | 'stream'> & {
   readonly reply: (response: FeedResponse) => void;
 };
 export type FeedEvent =
-  | { readonly type: 'next'; readonly ask: NextRequest }
+  | { readonly type: 'next'; readonly request: NextRequest }
   | { readonly type: 'keep'; readonly reply: (response: FeedResponse) => void }
-  | { readonly type: 'write'; readonly ask: WriteRequest }
+  | { readonly type: 'write'; readonly request: WriteRequest }
   /** Data has arrived. */
   | { readonly type: 'news' }
   | { readonly type: 'close' };
 
 const requestOf = ({ event }: { event: Extract<FeedEvent, { type: 'next' }> }): NextRequest =>
-  event.ask;
+  event.request;
 
 /** A stream expires after this time without a request, ms. It allows for two lost requests. */
 const leaseMs = 30_000;
@@ -51,9 +51,9 @@ export const feedMachine = setup({
     refuse: (_, { reply }: NextRequest) => reply(outOfOrder),
     hold: assign((_, { holdMs }: NextRequest) => ({ holdMs })),
     repeat: provided<Pick<NextRequest, 'reply'>>(),
-    answer: provided<NextRequest>(),
+    respond: provided<NextRequest>(),
     wait: provided<NextRequest>(),
-    answerWaiting: provided(),
+    respondToWaiting: provided(),
     write: provided<WriteRequest>(),
   },
   guards: {
@@ -72,7 +72,7 @@ export const feedMachine = setup({
   initial: 'idle',
   on: {
     close: '.ended',
-    write: { actions: { type: 'write', params: ({ event }) => event.ask } },
+    write: { actions: { type: 'write', params: ({ event }) => event.request } },
     next: [
       {
         guard: { type: 'isRepeat', params: requestOf },
@@ -86,7 +86,7 @@ export const feedMachine = setup({
       {
         guard: 'hasNews',
         target: '.idle',
-        actions: { type: 'answer', params: requestOf },
+        actions: { type: 'respond', params: requestOf },
       },
       {
         target: '.holding',
@@ -109,8 +109,8 @@ export const feedMachine = setup({
       },
     },
     holding: {
-      after: { hold: { target: 'idle', actions: 'answerWaiting' } },
-      on: { news: { target: 'idle', actions: 'answerWaiting' } },
+      after: { hold: { target: 'idle', actions: 'respondToWaiting' } },
+      on: { news: { target: 'idle', actions: 'respondToWaiting' } },
     },
     ended: { type: 'final' },
   },
@@ -129,11 +129,11 @@ export const feedLogic = (ports: () => StreamPorts) => {
     },
     actions: {
       repeat: (_, { reply }) => reply(ports().feed.repeat()),
-      answer: (_, { reply, bytes }) => reply(ports().feed.next(bytes)),
+      respond: (_, { reply, bytes }) => reply(ports().feed.next(bytes)),
       wait: (_, request) => {
         waiting = request;
       },
-      answerWaiting: () => waiting?.reply(ports().feed.next(waiting.bytes)),
+      respondToWaiting: () => waiting?.reply(ports().feed.next(waiting.bytes)),
       write: (_, request) => ports().write?.(request),
     },
     guards: {

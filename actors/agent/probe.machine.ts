@@ -6,12 +6,12 @@ import type { Clock } from '../../lib/clock.ts';
 export interface ProbePorts {
   readonly clock: Pick<Clock, 'now'>;
   /** Sends one probe through a proxy. Rejects if no proxy has sent it, which reveals nothing about the task. */
-  readonly ask: (isMalformed: boolean) => Promise<ProbeResult>;
+  readonly sendProbe: (isMalformed: boolean) => Promise<ProbeResult>;
   readonly onResponse: (response: PortResponse) => void;
 }
 
 interface Context extends ProbePorts, ProbeRecord {
-  readonly askedAt: number;
+  readonly sentAt: number;
   /** Timeout of the second, concurrent probe. It doubles each time, because a slow application still works on abandoned probes. */
   readonly secondLimitMs: number;
 }
@@ -28,12 +28,12 @@ export const probeMachine = setup({
     events: {} as { readonly type: 'again' },
   },
   actors: {
-    ask: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.ask(false)),
-    askMalformed: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.ask(true)),
+    sendProbe: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.sendProbe(false)),
+    sendMalformedProbe: fromPromise<ProbeResult, ProbePorts>(({ input }) => input.sendProbe(true)),
   },
   actions: {
     record: assign(({ context }, result: ProbeResult) =>
-      afterProbe(context, result, context.clock.now() - context.askedAt),
+      afterProbe(context, result, context.clock.now() - context.sentAt),
     ),
     note: assign(({ context: { response } }, facts: Pick<PortResponse, 'isServerUp'>) => ({
       response: { port: response.port, state: response.state, ...facts },
@@ -49,15 +49,15 @@ export const probeMachine = setup({
   },
 }).createMachine({
   id: 'probe',
-  context: ({ input }) => ({ ...input, askedAt: 0, restMs: 0, secondLimitMs: secondMs }),
+  context: ({ input }) => ({ ...input, sentAt: 0, restMs: 0, secondLimitMs: secondMs }),
   initial: 'asking',
   states: {
     unsent: { after: { unsent: 'asking' } },
     resting: { entry: 'report', after: { rest: 'asking' }, on: { again: 'asking' } },
     asking: {
-      entry: assign({ askedAt: ({ context }) => context.clock.now() }),
+      entry: assign({ sentAt: ({ context }) => context.clock.now() }),
       invoke: {
-        src: 'ask',
+        src: 'sendProbe',
         input: ({ context }) => context,
         onDone: { target: 'resting', actions: record },
         onError: 'unsent',
@@ -79,7 +79,7 @@ export const probeMachine = setup({
         malformed: {
           entry: [{ type: 'note', params: {} }, 'report'],
           invoke: {
-            src: 'askMalformed',
+            src: 'sendMalformedProbe',
             input: ({ context }) => context,
             onDone: {
               guard: ({ event }) => event.output === 'response',
@@ -92,12 +92,12 @@ export const probeMachine = setup({
         twice: {
           exit: assign({ secondLimitMs: ({ context }) => context.secondLimitMs * 2 }),
           invoke: {
-            src: 'ask',
+            src: 'sendProbe',
             input: ({ context }) => context,
             onDone: {
               guard: ({ event }) => event.output === 'response',
               target: '#probe.resting',
-              actions: [assign({ askedAt: ({ context }) => context.clock.now() }), record],
+              actions: [assign({ sentAt: ({ context }) => context.clock.now() }), record],
             },
             onError: 'once',
           },

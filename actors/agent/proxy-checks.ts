@@ -75,7 +75,8 @@ async function sendResults(
   for (let at = 0; at < results.length; at += limits.siteChecksPerMessage) {
     const checked = results.slice(at, at + limits.siteChecksPerMessage);
     const report: ChecksReport = { taskId, checked };
-    if ((await sendToLeader(ports, 'sites', report, requestTimeoutMs)) !== undefined) return false;
+    const result = await sendToLeader(ports, 'sites', report, requestTimeoutMs);
+    if (!result.ok) return false;
   }
   return true;
 }

@@ -156,9 +156,9 @@ export class Reporter implements StatusReporter {
     const report: StatusReport = {
       updates: batch.map(([taskId, status]) => ({ taskId, status })),
     };
-    const error = await sendToLeader(this.#ports, 'status', report, ackLimitMs);
-    if (error === undefined) return true;
-    const fields = { tasks: batch.length, error: shortErrorText(error) };
+    const result = await sendToLeader(this.#ports, 'status', report, ackLimitMs);
+    if (result.ok) return true;
+    const fields = { tasks: batch.length, error: shortErrorText(result.error) };
     this.#ports.log('status_not_taken', fields);
     return false;
   }

@@ -25,7 +25,7 @@ const describeWaitMs = 1_000;
 const connection = ({ event }: { event: Extract<SessionEvent, { type: 'bus' }> }) => event;
 const assigned = ({ event }: { event: Extract<SessionEvent, { type: 'assign' }> }) => event.assign;
 const isNext = { type: 'isNext' as const, params: assigned };
-const take = { type: 'take' as const, params: assigned };
+const applyAssignments = { type: 'applyAssignments' as const, params: assigned };
 const outputOf = ({ event }: { event: { output: HelloResult } }) => event.output;
 
 /**
@@ -53,7 +53,7 @@ export const sessionMachine = setup({
     confirm: sendTo('heartbeats', (_, { seq }: Assign) => ({ type: 'taken', seq })),
     heartbeatNow: sendTo('heartbeats', { type: 'now' }),
     obey: provided<HelloResult>(),
-    take: provided<Assign>(),
+    applyAssignments: provided<Assign>(),
     announce: provided(),
     renounce: provided(),
     note: provided<{ event: string; cause?: unknown }>(),
@@ -83,7 +83,7 @@ export const sessionMachine = setup({
   delays: {
     backoff: 0,
     describeEvery: describeEveryMs,
-    describePatience: describeWaitMs,
+    describeWait: describeWaitMs,
     describeLimit: describeLimitMs,
     fullSetLimit: fullSetLimitMs,
   },
@@ -111,7 +111,7 @@ export const sessionMachine = setup({
       // Not a failure: servers close connections when their certificates change, and when they stop.
       { target: '.connecting' },
     ],
-    assign: { guard: isNext, actions: [{ type: 'count', params: assigned }, take] },
+    assign: { guard: isNext, actions: [{ type: 'count', params: assigned }, applyAssignments] },
     notice: {
       guard: { type: 'isNews', params: ({ event }) => event.epoch },
       target: '.greeting',
@@ -157,7 +157,7 @@ export const sessionMachine = setup({
             ],
           },
           after: {
-            describePatience: { guard: 'isDescribed', target: 'hailing', actions: 'postpone' },
+            describeWait: { guard: 'isDescribed', target: 'hailing', actions: 'postpone' },
             describeLimit: { target: 'pausing', actions: 'countFailure' },
           },
         },
@@ -200,7 +200,7 @@ export const sessionMachine = setup({
             actions: [
               { type: 'count', params: assigned },
               { type: 'confirm', params: assigned },
-              take,
+              applyAssignments,
             ],
           },
           {
@@ -261,7 +261,7 @@ export const sessionLogic = (ports: SessionPorts) => {
       obey: (_, reply) => {
         if (reply.ok) gate.obey(reply);
       },
-      take: (_, message) => {
+      applyAssignments: (_, message) => {
         gate.obey(message);
         onAssign(message);
       },

@@ -150,16 +150,19 @@ export class SocketWatch {
     this.#hasExited = seen === undefined;
     if (seen === undefined || this.#end.signal.aborted) return this.stop();
     this.#onListed();
-    const [now, { isClosed }] = [this.#ports.clock.now(), this];
+    const now = this.#ports.clock.now();
+    const { isClosed } = this;
     const found = isClosed ? { ...seen, open: [], unreachable: [] } : seen;
     const isSame = sameData({ ...this.#last, isSettled: undefined, responses: undefined }, found);
     if (!isSame || isClosed) this.#changedAt = now;
     const isSettled =
       (isSame && this.#last?.isSettled) || hasSettled(found, now - this.#changedAt, this.#wasReady);
     const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responses };
-    const isDue = this.#verdict?.mustWait !== false || now - this.#reportedAt >= repeatMs;
+    const hasPassed = this.#verdict?.mustWait === false;
+    const isDue = !hasPassed || now - this.#reportedAt >= repeatMs;
     if (!isDue && sameData(sockets, this.#last)) return;
-    [this.#last, this.#reportedAt] = [sockets, now];
+    this.#last = sockets;
+    this.#reportedAt = now;
     this.#verdict = await this.#report(sockets);
     this.#wasHeld = this.#verdict?.mustWait ?? this.#wasHeld;
     this.#wasReady ||= this.#verdict?.isReady === true;
@@ -184,7 +187,7 @@ export class SocketWatch {
       this.#probes.start(`${response.port}`, probeMachine, () => ({
         clock,
         response,
-        ask: this.#sendProbe.bind(this, response.port),
+        sendProbe: this.#sendProbe.bind(this, response.port),
         onResponse: this.#onResponse.bind(this),
       }));
   }

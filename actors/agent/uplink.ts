@@ -42,20 +42,22 @@ const backoff = { firstMs: 100, maxMs: searchMs.helloPauseMax };
 export const retryPauseMs = (failures: number, random: number): number =>
   backoffMs(backoff, failures, random);
 
-/** Sends a message to the leader. Returns undefined if it was accepted, and otherwise the error. Never rejects. */
+type SendResult = { readonly ok: true } | { readonly ok: false; readonly error: unknown };
+
+/** Sends a message to the leader, and resolves with whether it was accepted. Never rejects. */
 export async function sendToLeader(
   { bus, nodeId }: RequestPorts,
   verb: AgentVerb,
   body: object,
   timeoutMs: number,
-): Promise<unknown> {
+): Promise<SendResult> {
   try {
     const response = await bus.request(subjects.agent(nodeId, verb), body, timeoutMs);
     const reply = statusReplyFrom(response);
-    if (reply?.ok === true) return undefined;
-    return reply === undefined ? 'unknown answer' : faultOf(reply.error);
+    if (reply?.ok === true) return { ok: true };
+    return { ok: false, error: reply === undefined ? 'unknown answer' : faultOf(reply.error) };
   } catch (error) {
-    return error;
+    return { ok: false, error };
   }
 }
 
@@ -88,11 +90,11 @@ async function notifyWithRetry(
   const until = clock.now() + wholeMs;
   const neverAborted = new AbortController().signal;
   for (let failures = 1; ; failures++) {
-    const error = await sendToLeader(ports, verb, body, timeoutMs);
-    if (error === undefined) return;
+    const result = await sendToLeader(ports, verb, body, timeoutMs);
+    if (result.ok) return;
     const waitMs = retryPauseMs(failures, random());
     if (clock.now() + waitMs >= until)
-      return log(notTaken, { error: shortErrorText(error) }, 'warn');
+      return log(notTaken, { error: shortErrorText(result.error) }, 'warn');
     await pause(clock, waitMs, neverAborted);
   }
 }
@@ -139,7 +141,7 @@ export async function requestAttachment(
 }
 
 /** Timeout of one request for an object, and the pause before the next one, ms. */
-const dependencyMs = { answer: 10_000, retry: 1_000 } as const;
+const dependencyMs = { timeout: 10_000, retry: 1_000 } as const;
 
 /**
  * Requests an object that a task uses and that its assignment does not contain (`dependencyFor`). Waits for a leader. Rejects with
@@ -156,7 +158,7 @@ export async function fetchDependency(
 ): Promise<DependencyResponse> {
   for (;;) {
     const response = await bus
-      .request(subjects.agent(nodeId, 'dependency'), request, dependencyMs.answer)
+      .request(subjects.agent(nodeId, 'dependency'), request, dependencyMs.timeout)
       .catch(() => undefined);
     const reply = dependencyReplyFrom(response);
     if (reply?.ok === true) return reply;

@@ -94,7 +94,7 @@ export interface ManagerOptions extends Runtime {
   /** The number of records between two checkpoints of the journal. Defaults to `limits.checkpointEveryRecords`. */
   readonly checkpointEvery?: number;
   /** Returns the level of free space on this manager's disk. If absent, there is always enough. */
-  readonly diskRoom?: () => FreeSpaceLevel;
+  readonly freeSpaceLevel?: () => FreeSpaceLevel;
   /** Returns why this manager's nats-server has stopped writing, if it has. */
   readonly writeError?: () => KnownState['writeError'];
   /** Where the leader's actors are reached. */

@@ -74,7 +74,8 @@ export function managerPorts(
       volumeControllers: volumeControllers(() => options.api().engine),
       ca: {
         tools: caTools(Date.now),
-        ask: (request) => queryExternalCa(externalCas(files), request, Date.now, caFailure(report)),
+        queryExternalCa: (request) =>
+          queryExternalCa(externalCas(files), request, Date.now, caFailure(report)),
       },
     }),
     space: spaceOf,

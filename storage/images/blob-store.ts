@@ -65,12 +65,8 @@ export class BlobStore {
   async #make(blob: Blob): Promise<void> {
     const { file: path, size } = blob;
     await this.#reserve(blob);
-    const file = await open(path, 'w', 0o600);
-    try {
-      await file.truncate(size);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, 'w', 0o600);
+    await file.truncate(size);
   }
 
   /** Stores a manifest that arrived in one piece. */

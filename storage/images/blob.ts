@@ -136,19 +136,15 @@ export class Blob {
     const end = gap === -1 ? this.size : gap * this.pieceBytes;
     if (end <= this.#hashedTo) return;
     const part = Buffer.allocUnsafe(Math.min(end - this.#hashedTo, limits.imageReadBytes));
-    const file = await open(this.file);
-    try {
-      while (this.#hashedTo < end) {
-        const length = Math.min(part.length, end - this.#hashedTo);
-        const { bytesRead } = await file.read(part, 0, length, this.#hashedTo);
-        // emptied meanwhile
-        if (hash !== this.#hash) return;
-        if (bytesRead === 0) throw new Error(`the file of ${this.digest} is too short`);
-        hash.update(part.subarray(0, bytesRead));
-        this.#hashedTo += bytesRead;
-      }
-    } finally {
-      await file.close();
+    await using file = await open(this.file);
+    while (this.#hashedTo < end) {
+      const length = Math.min(part.length, end - this.#hashedTo);
+      const { bytesRead } = await file.read(part, 0, length, this.#hashedTo);
+      // emptied meanwhile
+      if (hash !== this.#hash) return;
+      if (bytesRead === 0) throw new Error(`the file of ${this.digest} is too short`);
+      hash.update(part.subarray(0, bytesRead));
+      this.#hashedTo += bytesRead;
     }
   }
 }

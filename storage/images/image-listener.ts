@@ -133,22 +133,30 @@ class Sender {
     if (this.#sending + cost > limits.imageSendsMax) return refuse(res, 503);
     this.#sending += cost;
     try {
-      const blob =
-        digest === undefined ? await withinExportWait(this.#rootOf(image)) : image.part(digest);
-      if (typeof blob === 'number') return refuse(res, blob);
-      if (blob === undefined) return refuse(res, digest === undefined ? 503 : 404);
-      await this.#send(blob, req, res);
+      const found =
+        digest === undefined
+          ? await withinExportWait(this.#rootOf(image))
+          : { blob: image.part(digest) };
+      if (found === undefined) return refuse(res, 503);
+      if ('status' in found) return refuse(res, found.status);
+      if (found.blob === undefined) return refuse(res, digest === undefined ? 503 : 404);
+      await this.#send(found.blob, req, res);
     } finally {
       this.#sending -= cost;
     }
   }
 
   /** Resolves with the image's root manifest. If the image cannot be served, it logs the reason and resolves with an HTTP status. */
-  #rootOf(image: SharedImage): Promise<Blob | number | undefined> {
-    return image.root().catch((error: unknown) => {
-      this.#options.report('image_not_sent', { error: errorText(error) });
-      return error instanceof UnknownOrigin ? unknownOriginStatus : 403;
-    });
+  #rootOf(
+    image: SharedImage,
+  ): Promise<{ readonly blob: Blob | undefined } | { readonly status: number }> {
+    return image.root().then(
+      (blob) => ({ blob }),
+      (error: unknown) => {
+        this.#options.report('image_not_sent', { error: errorText(error) });
+        return { status: error instanceof UnknownOrigin ? unknownOriginStatus : 403 };
+      },
+    );
   }
 
   async #send(blob: Blob, req: IncomingMessage, res: ServerResponse): Promise<void> {

@@ -175,10 +175,6 @@ export class Stage {
 }
 
 async function createSparse(path: string, size: number): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  try {
-    await file.truncate(size);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'wx', 0o600);
+  await file.truncate(size);
 }

@@ -36,7 +36,7 @@ const statesOf = (cluster: Cluster, name: string): string[] =>
 /** The heartbeats tell it to the leader. */
 async function set(cluster: Cluster, ...rooms: readonly FreeSpaceLevel[]): Promise<void> {
   for (const [i, room] of rooms.entries())
-    (cluster.managers[i] as { diskRoom: FreeSpaceLevel }).diskRoom = room;
+    (cluster.managers[i] as { freeSpaceLevel: FreeSpaceLevel }).freeSpaceLevel = room;
   await cluster.run(2_000);
 }
 

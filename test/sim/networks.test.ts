@@ -12,7 +12,7 @@ import { isFull, sample } from '../support/tier.ts';
 /** Clients make and remove networks, and services on them. */
 const networked = (options: SimOptions): SimOptions => ({ ...options, networksMax: 3 });
 
-const take = Reflect.get(LocalTable.prototype, 'take') as LocalTable['applyChange'];
+const take = Reflect.get(LocalTable.prototype, 'applyChange') as LocalTable['applyChange'];
 function takeOnly(this: LocalTable, { put: rows }: Parameters<typeof take>[0]): void {
   take.call(this, { put: rows, remove: [] });
 }

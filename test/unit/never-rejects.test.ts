@@ -23,7 +23,7 @@ const fail = (): never => {
 const reject = (): Promise<never> => Promise.reject(new Error('it fails'));
 
 test('the question whether a record is on the log', async () => {
-  expect(await isOnLog({ read: reject } as unknown as OnLogPorts, 1, 'hash')).toBeUndefined();
+  expect(await isOnLog({ read: reject } as unknown as OnLogPorts, 1, 'hash')).toBe('unknown');
 });
 
 test.each([
@@ -70,8 +70,8 @@ test('questions to external CAs whose client cannot be made', async () => {
       { ...question, ...more } as unknown as Parameters<typeof queryExternalCa>[1],
       Date.now,
     );
-  expect(await ask({ kind: 'reachable' })).toBe(false);
-  expect(await ask({ kind: 'cross-sign', newRoot: { certPem: '', keyPem: '' } })).toBeUndefined();
+  expect(await ask({ kind: 'reachable' })).toBe('failed');
+  expect(await ask({ kind: 'cross-sign', newRoot: { certPem: '', keyPem: '' } })).toBe('failed');
 });
 
 test('the end of an actor whose effects fail to end', async () => {

@@ -115,7 +115,7 @@ export class NetworksHook implements TaskHook {
    */
   async #request(taskId: string, serving: boolean, limitMs: number): Promise<boolean> {
     const body: ServeRequest = { taskId, serving };
-    const error = await sendToLeader(this.#ports, 'serve', body, limitMs);
-    return error === undefined || (error instanceof Fault && error.code === 'NotFound');
+    const result = await sendToLeader(this.#ports, 'serve', body, limitMs);
+    return result.ok || (result.error instanceof Fault && result.error.code === 'NotFound');
   }
 }

@@ -60,7 +60,7 @@ export interface LeaderPorts
       LeaderCommandsPorts,
       'command' | 'newJoinToken' | 'newUnlockKey' | 'secretDrivers' | 'networkDrivers'
     >,
-    Pick<LeasePorts, 'managers' | 'ownFrom' | 'diskRoom'>,
+    Pick<LeasePorts, 'managers' | 'ownFrom' | 'freeSpaceLevel'>,
     Pick<
       ManagerOptions,
       | 'ca'

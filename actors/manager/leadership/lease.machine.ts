@@ -38,7 +38,7 @@ interface Context {
   /** The last record on each other manager's disk. Also written without a transition. */
   readonly kept: Map<string, number>;
   /** The level of free disk space on each other manager. */
-  readonly rooms: Map<string, FreeSpaceLevel>;
+  readonly freeSpaceLevels: Map<string, FreeSpaceLevel>;
 }
 
 /** Reports whether the lease holds at this moment, even if the machine has not noticed a change yet. */
@@ -53,7 +53,7 @@ export function holdsLease(ports: LeaseMachinePorts, { sentAt }: Context): boole
 const heartbeats = (ports: LeaseMachinePorts) =>
   fromCallback<LeaseEvent, Context>(({ input, sendBack }) => {
     const { clock, listeners, nodeId, heartbeat, epoch, index, report } = ports;
-    const { scope, sentAt, kept, rooms } = input;
+    const { scope, sentAt, kept, freeSpaceLevels } = input;
     let timer: number | undefined;
     let open = true;
     let held = false;
@@ -72,7 +72,7 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       const reply = await heartbeat(manager);
       if (!open || reply === undefined) return;
       if (reply.epoch > epoch) return sendBack({ type: 'surpassed' });
-      rooms.set(manager, reply.room ?? 'enough');
+      freeSpaceLevels.set(manager, reply.room ?? 'enough');
       if (!reply.ok) return;
       // a manager in another generation replies with the records of that one
       kept.set(manager, reply.kept);
@@ -105,11 +105,16 @@ const heartbeats = (ports: LeaseMachinePorts) =>
 export const leaseMachine = setup({
   types: { context: {} as Context, events: {} as LeaseEvent, input: {} as AbortSignal },
   actors: { heartbeats: providedCallback<LeaseEvent, Context>() },
-  actions: { tell: provided<boolean>(), end: provided<'newer epoch' | 'no majority'>() },
+  actions: { notifyLease: provided<boolean>(), end: provided<'newer epoch' | 'no majority'>() },
   delays: { stepDown: termMs.stepDown },
 }).createMachine({
   id: 'lease',
-  context: ({ input }) => ({ scope: input, sentAt: new Map(), kept: new Map(), rooms: new Map() }),
+  context: ({ input }) => ({
+    scope: input,
+    sentAt: new Map(),
+    kept: new Map(),
+    freeSpaceLevels: new Map(),
+  }),
   initial: 'withoutLease',
   invoke: { src: 'heartbeats', input: ({ context }) => context },
   on: { surpassed: '.deposed' },
@@ -119,8 +124,8 @@ export const leaseMachine = setup({
       after: { stepDown: 'abandoned' },
     },
     holdingLease: {
-      entry: { type: 'tell', params: true },
-      exit: { type: 'tell', params: false },
+      entry: { type: 'notifyLease', params: true },
+      exit: { type: 'notifyLease', params: false },
       on: { lost: 'withoutLease' },
     },
     deposed: { entry: { type: 'end', params: 'newer epoch' } },
@@ -131,5 +136,5 @@ export const leaseMachine = setup({
 export const leaseLogic = (ports: LeaseMachinePorts): typeof leaseMachine =>
   leaseMachine.provide({
     actors: { heartbeats: heartbeats(ports) },
-    actions: { tell: (_, held) => ports.onLease(held), end: (_, why) => ports.onEnd(why) },
+    actions: { notifyLease: (_, held) => ports.onLease(held), end: (_, why) => ports.onEnd(why) },
   });

@@ -20,7 +20,7 @@ export interface LeasePorts
   readonly managers: () => readonly string[];
   /** When this manager may begin to grant itself the lease. */
   readonly ownFrom: number;
-  readonly diskRoom?: () => FreeSpaceLevel;
+  readonly freeSpaceLevel?: () => FreeSpaceLevel;
   readonly emit: (event: LeaseChange) => void;
 }
 export type LeaseChange =
@@ -108,12 +108,12 @@ export class Lease {
 
   /** Returns the level of free disk space that a majority of the managers has. */
   diskSpace(): FreeSpaceLevel {
-    const { managers, nodeId, diskRoom } = this.#ports;
-    const { rooms } = this.#responses;
+    const { managers, nodeId, freeSpaceLevel } = this.#ports;
+    const { freeSpaceLevels } = this.#responses;
     const others = managers().filter((id) => id !== nodeId);
     return majorityFreeSpaceLevel([
-      diskRoom?.() ?? 'enough',
-      ...others.map((id) => rooms.get(id) ?? 'enough'),
+      freeSpaceLevel?.() ?? 'enough',
+      ...others.map((id) => freeSpaceLevels.get(id) ?? 'enough'),
     ]);
   }
 

@@ -59,8 +59,8 @@ const listsOf = (
   mapInBatches(nodeIds, async (nodeId) => {
     const none = { nodeId, images: [], left: 0 };
     const response = await sendImageRequest(bus, nodeId, request, limitMs);
-    if (typeof response === 'string') return { ...none, error: response };
-    const list = imageListFrom(response);
+    if ('error' in response) return { ...none, error: response.error };
+    const list = imageListFrom(response.body);
     return list === undefined
       ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, images: list.images, left: list.left };
@@ -91,11 +91,11 @@ export async function pruneImages(
         { remove, keep: imagesToKeep(view) },
         removeLimitMs,
       );
-      const removed = removedImagesFrom(response);
+      if ('error' in response) return { nodeId, images: [], left: 0, error: response.error };
+      const removed = removedImagesFrom(response.body);
       if (removed !== undefined)
         return { nodeId, ...rest, images: unused.filter(({ name }) => removed.includes(name)) };
-      const error = typeof response === 'string' ? response : 'the node sent an invalid response';
-      return { nodeId, images: [], left: 0, error };
+      return { nodeId, images: [], left: 0, error: 'the node sent an invalid response' };
     }),
   );
 }
@@ -138,25 +138,27 @@ export async function pushImage(
       .filter((source) => source.nodeId !== nodeId)
       .slice(0, limits.imageSourcesMax);
     const response = await sendImageRequest(bus, nodeId, { push: image, sources });
-    if (typeof response === 'string') return { ...none, pin, error: response, isTemporary: true };
-    const state = pushStateFrom(response);
+    if ('error' in response) return { ...none, pin, error: response.error, isTemporary: true };
+    const state = pushStateFrom(response.body);
     return state === undefined
       ? { ...none, error: 'the node sent an invalid response' }
       : { nodeId, pin, ...state };
   });
 }
 
-/** Sends an image request to a node. Resolves with the response, or with the error's text as a string. */
+/** Sends an image request to a node. Resolves with the response's body, or with the error's text. */
 async function sendImageRequest(
   bus: Requests,
   nodeId: string,
   request: object,
   limitMs = requestLimitMs,
-): Promise<unknown> {
+): Promise<{ readonly body: unknown } | { readonly error: string }> {
   try {
     const response = await bus.request(subjects.node(nodeId, 'image'), request, limitMs);
-    return wireFaultFrom(plainFields(response)?.['error'])?.message ?? response;
+    const fault = wireFaultFrom(plainFields(response)?.['error']);
+    if (fault !== undefined) return { error: fault.message };
+    return typeof response === 'string' ? { error: response } : { body: response };
   } catch (error) {
-    return `the node is not responding: ${errorText(error)}`;
+    return { error: `the node is not responding: ${errorText(error)}` };
   }
 }

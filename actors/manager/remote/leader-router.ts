@@ -8,7 +8,7 @@ import { isNoLeader, noResponse, noLeader, tooLarge } from '../faults.ts';
 import type { Committed } from '../leader/committer.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Serving } from './peers.ts';
-import { type ForwardOutcome, PendingForwards } from './pending-forwards.ts';
+import { type ForwardOutcome, PendingForwards, type SendOutcome } from './pending-forwards.ts';
 
 export interface LeaderRouterPorts<Leader extends Serving>
   extends Pick<Runtime, 'clock' | 'newId' | 'report' | 'wallNow'> {
@@ -143,13 +143,13 @@ export class LeaderRouter<Leader extends Serving> {
   ): Promise<ForwardOutcome<Committed<unknown>>> {
     const { generation, newId } = this.#ports;
     const command: ForwardedCommand = { generation, epoch, id: newId(), name, body };
-    const send = async () => {
+    const send = async (): Promise<SendOutcome> => {
       const reply = forwardReplyFrom(
         await this.#request(manager, 'command', command, commandTimeoutMs),
       );
-      if (reply === undefined) return undefined;
-      if (reply.ok) return { outcome: { result: reply.result, index: reply.index } };
-      if ('leading' in reply) return { outcome: undefined };
+      if (reply === undefined) return 'unknown';
+      if (reply.ok) return { result: reply.result, index: reply.index };
+      if ('leading' in reply) return 'not-applied';
       throw faultOf(reply.error);
     };
     return this.#forwards.run(command, send, commandTimeoutMs);

@@ -8,6 +8,9 @@ import type { Replica } from '../replica/replica.ts';
 /** The result from one manager, or undefined if it certainly did nothing, so that the request may be sent to another. */
 export type ForwardOutcome<T> = T | undefined;
 
+/** What the leader's reply reveals about a forwarded command. */
+export type SendOutcome = 'unknown' | 'not-applied' | Committed<unknown>;
+
 /** How long the leader's reply may lag behind the record, ms. Afterwards the leader's index is polled at this interval. */
 const replyLagMs = 250;
 
@@ -44,11 +47,11 @@ export class PendingForwards {
 
   /**
    * Sends a command and waits for its outcome. Rejects with `noResponse` if that is still unknown after `limitMs`, and as `send` does.
-   * @param send sends the command; resolves with undefined when its outcome is unknown
+   * @param send sends the command to the leader
    */
   run(
     { id, epoch }: { readonly id: string; readonly epoch: number },
-    send: () => Promise<{ readonly outcome: ForwardOutcome<Committed<unknown>> } | undefined>,
+    send: () => Promise<SendOutcome>,
     limitMs: number,
   ): Promise<ForwardOutcome<Committed<unknown>>> {
     const { clock } = this.#ports;
@@ -57,8 +60,9 @@ export class PendingForwards {
       timer = clock.setTimeout(() => reject(noResponse()), limitMs);
       this.#open.set(id, { epoch, settle: resolve });
       send().then(
-        (known) => {
-          if (known !== undefined) resolve(known.outcome);
+        (outcome) => {
+          if (outcome === 'not-applied') resolve(undefined);
+          else if (outcome !== 'unknown') resolve(outcome);
         },
         (error: unknown) => {
           // A deposed leader knows no more than this manager.

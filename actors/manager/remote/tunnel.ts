@@ -59,8 +59,8 @@ class Tunnel implements ByteStream {
   }
 
   async open(to: TunnelTarget | undefined): Promise<void> {
-    const ask: TunnelStreamRequest = { ask: 'open', stream: this.#stream, ...(to && { to }) };
-    await this.#request(ask, holdMs, outageMs + reconnectMs);
+    const request: TunnelStreamRequest = { ask: 'open', stream: this.#stream, ...(to && { to }) };
+    await this.#request(request, holdMs, outageMs + reconnectMs);
   }
 
   async write(data: Uint8Array): Promise<void> {

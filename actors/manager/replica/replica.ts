@@ -282,25 +282,31 @@ export interface OnLogPorts {
 /** How long this manager may lag behind another one, ms. */
 const lagTimeoutMs = 1_000;
 
+/** The result of comparing another manager's journal with the log. */
+export type JournalCheck = 'agrees' | 'unknown' | { readonly contradiction: string };
+
 /**
- * Checks whether another manager's journal, which ends with this record, agrees with the log. Resolves with true, or with a description
- * of the contradiction. Resolves with undefined if there is no leader or the record was purged. Never rejects.
+ * Checks whether another manager's journal, which ends with this record, agrees with the log.
+ * Resolves with `unknown` if there is no leader or the record was purged. Never rejects.
  */
 export async function isOnLog(
   { clock, stateLog, replica, read }: OnLogPorts,
   seq: number,
   hash: string,
-): Promise<true | string | undefined> {
+): Promise<JournalCheck> {
   try {
     const { index } = await read();
     const hasRecord = seq <= index || (await replica.reached(seq, clock, lagTimeoutMs));
-    if (!hasRecord) return `this manager has applied record ${seq}, and the log ends at ${index}`;
+    if (!hasRecord)
+      return {
+        contradiction: `this manager has applied record ${seq}, and the log ends at ${index}`,
+      };
     const record = seq === 0 ? undefined : await stateLog.confirm(seq);
-    if (record === undefined) return seq === 0 ? true : undefined;
+    if (record === undefined) return seq === 0 ? 'agrees' : 'unknown';
     return hashOf(record.data) === hash
-      ? true
-      : `record ${seq} of the log is another one than this manager knows`;
+      ? 'agrees'
+      : { contradiction: `record ${seq} of the log is another one than this manager knows` };
   } catch {
-    return undefined;
+    return 'unknown';
   }
 }

@@ -191,10 +191,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   if (netplane !== undefined)
     background(netplane.maintain(clock, scope), report, 'networks_not_checked');
   const bus = await ports.connect(identity(), serversOf(ports, identity()), report, scope);
-  let giveUp: (reason: unknown) => void = () => undefined;
-  const gaveUp = new Promise<never>((_, reject) => {
-    giveUp = reject;
-  });
+  const { promise: gaveUp, reject: giveUp } = Promise.withResolvers<never>();
   const images = ports.images?.(identity(), report, scope);
   const prefetcher = new Prefetcher({ executor: ports.executor, images, clock, scope });
   const { handler, imageParts } = images

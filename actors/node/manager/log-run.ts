@@ -75,9 +75,9 @@ export class LogRun {
   async #openManager(links: ManagerLinks, scope: AbortSignal): Promise<Manager> {
     const { dirs, space, clock } = this.#own.ports;
     const report = this.#report;
-    const diskRoom = watchDisk({ dir: dirs.state, space, clock, report }, scope);
+    const freeSpaceLevel = watchDisk({ dir: dirs.state, space, clock, report }, scope);
     const open = (): Promise<Manager> =>
-      this.#own.ports.openManager({ ...this.#options(links), diskRoom });
+      this.#own.ports.openManager({ ...this.#options(links), freeSpaceLevel });
     try {
       return await open();
     } catch (error) {

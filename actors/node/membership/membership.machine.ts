@@ -75,12 +75,12 @@ const membership = setup({
   },
   actions: {
     /** Reads the facts again. */
-    look: assign({}),
+    refreshFacts: assign({}),
     report: provided<ChangeEnd>(),
     enqueue: assign(({ context }, { change, id }: RequestedChange) => ({
       waiting: [...context.waiting, { change, id }],
     })),
-    take: assign(({ context }) => {
+    dequeue: assign(({ context }) => {
       const [next, ...waiting] = context.waiting;
       const course = nextCourse(context, false);
       return { waiting, current: next && course && { ...next, course } };
@@ -97,7 +97,8 @@ const membership = setup({
   guards: {
     isOutside: ({ context }) => context.facts.identity === undefined,
     isLocked: ({ context }) => context.facts.isLocked,
-    hasRoom: ({ context }, { change }: RequestedChange) => hasCapacityFor(change, context.waiting),
+    hasCapacity: ({ context }, { change }: RequestedChange) =>
+      hasCapacityFor(change, context.waiting),
     isAwaited: ({ context }) => context.current !== undefined,
     leadsTo: ({ context }, course: Course) => nextCourse(context, false) === course,
     hasWaiting: ({ context }) => context.waiting.length > 0,
@@ -105,7 +106,7 @@ const membership = setup({
     leavesJoin: ({ context }) =>
       context.facts.identity === undefined && nextCourse(context, true) === 'leaving',
   },
-  delays: { joinPatience: joinTimeoutMs },
+  delays: { joinTimeout: joinTimeoutMs },
 });
 
 /** Returns the transition that reports and drops the next change, because it has nothing to do or is refused. */
@@ -130,7 +131,7 @@ const resting = membership.createStateConfig({
     ...courses.map((course) => ({
       guard: { type: 'leadsTo' as const, params: course },
       target: `#membership.${course}`,
-      actions: 'take' as const,
+      actions: 'dequeue' as const,
     })),
     decline(false),
   ],
@@ -181,8 +182,8 @@ export const membershipMachine = membership.createMachine({
   on: {
     change: [
       {
-        guard: { type: 'hasRoom', params: ({ event }) => event },
-        actions: ['look', { type: 'enqueue', params: ({ event }) => event }],
+        guard: { type: 'hasCapacity', params: ({ event }) => event },
+        actions: ['refreshFacts', { type: 'enqueue', params: ({ event }) => event }],
       },
       {
         actions: {
@@ -199,7 +200,7 @@ export const membershipMachine = membership.createMachine({
   states: {
     starting: { on: { begin: 'settled' } },
     settled: {
-      entry: 'look',
+      entry: 'refreshFacts',
       always: [
         { guard: 'isOutside', target: 'none' },
         { guard: 'isLocked', target: 'locked' },
@@ -252,10 +253,10 @@ export const membershipMachine = membership.createMachine({
       states: {
         awaited: {
           after: {
-            joinPatience: {
+            joinTimeout: {
               target: 'background',
               actions: [
-                'look',
+                'refreshFacts',
                 {
                   type: 'report',
                   params: ({ context }) => ({
@@ -306,7 +307,7 @@ export const provideMembership = ({ steps, facts, report }: MembershipPorts) =>
       comeUp: fromPromise(() => steps.comeUp()),
     },
     actions: {
-      look: assign(() => ({ facts: facts() })),
+      refreshFacts: assign(() => ({ facts: facts() })),
       report: (_, end) => report(end),
     },
   });

@@ -59,7 +59,7 @@ export function managerPorts(
     leading: () => ({
       newJoinToken: (role) => `SWMTKN-1-${role}-${random.id()}`,
       newUnlockKey: () => `SWMKEY-1-${random.id()}`,
-      ca: { tools: simulatedCa(random), ask: () => Promise.resolve(undefined) },
+      ca: { tools: simulatedCa(random), queryExternalCa: () => Promise.resolve('failed') },
     }),
     probeWrite: () => Promise.resolve(),
     space: () => Promise.resolve(plenty),

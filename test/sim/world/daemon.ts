@@ -133,7 +133,7 @@ export class SimHost {
   }
 
   /** What there is room for on its disk. */
-  diskRoom: FreeSpaceLevel = 'enough';
+  freeSpaceLevel: FreeSpaceLevel = 'enough';
   /** The level that its agent reports from its next start on. */
   featureLevel = newestLevel;
   /** Managers begin when they have joined: the founder at once, the others when the log knows of them. */
@@ -348,11 +348,11 @@ export class SimHost {
       newJoinToken: (role) => `SWMTKN-1-${role}-${this.#random.id()}`,
       newUnlockKey: () => `SWMKEY-1-${this.#random.id()}`,
       probeHost: (addr) => process.guard(probeHost(cluster, this, addr)),
-      ca: { tools: simulatedCa(this.#random), ask: () => Promise.resolve(undefined) },
+      ca: { tools: simulatedCa(this.#random), queryExternalCa: () => Promise.resolve('failed') },
       sendAlert: (to, message) => process.guard(cluster.sendAlert(to, message)),
       checkpointEvery: cluster.options.checkpointEvery,
       registry: this.registry,
-      diskRoom: () => this.diskRoom,
+      freeSpaceLevel: () => this.freeSpaceLevel,
       report: (event, fields) => cluster.report(process, `manager ${this.id}`, event, fields),
       emit: (event) => {
         if (event.type === 'crashed') end.fail(event.error);

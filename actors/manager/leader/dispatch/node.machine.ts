@@ -61,7 +61,7 @@ type HeartbeatEvent = Extract<NodeEvent, { type: 'heartbeat' }>;
 const heartbeatOf = ({ event }: { event: HeartbeatEvent }) => event;
 const changed = {
   actions: {
-    type: 'tell' as const,
+    type: 'queueChanges' as const,
     params: ({ event }: { event: Extract<NodeEvent, { type: 'changed' }> }) => event.ids,
   },
 };
@@ -75,13 +75,13 @@ const heartbeat = [
     guard: { type: 'stalledHeartbeat', params: heartbeatOf },
     target: '#node.active',
     reenter: true,
-    actions: ['prompt', noteHeartbeat, noteEngine, 'hear'],
+    actions: ['prompt', noteHeartbeat, noteEngine, 'recordHeartbeat'],
   },
   {
     guard: { type: 'ownHeartbeat', params: heartbeatOf },
     target: '#node.active',
     reenter: true,
-    actions: [noteHeartbeat, noteEngine, 'hear'],
+    actions: [noteHeartbeat, noteEngine, 'recordHeartbeat'],
   },
 ] as const;
 /** Transitions of a node with a session, silent or not. */
@@ -114,15 +114,15 @@ export const nodeMachine = setup({
     declareLeft: providedStep<void, [nodeId: string, NodeEvent]>(),
   },
   actions: {
-    take: provided<Hello>(),
+    beginSession: provided<Hello>(),
     open: provided<HelloEvent>(),
     welcome: provided<HelloEvent>(),
     excuse: provided(),
     beginAgain: provided(),
     prompt: provided(),
     noteEngine: provided<HeartbeatEvent>(),
-    hear: provided(),
-    tell: ({ context }, ids: readonly string[]) => context.feed?.add(ids),
+    recordHeartbeat: provided(),
+    queueChanges: ({ context }, ids: readonly string[]) => context.feed?.add(ids),
     noteHeartbeat: ({ context }, { seq }: HeartbeatEvent) =>
       context.feed?.acknowledge(seq ?? Number.MAX_SAFE_INTEGER),
   },
@@ -154,7 +154,7 @@ export const nodeMachine = setup({
   on: {
     hello: {
       target: '.registering',
-      actions: { type: 'take', params: ({ event }) => event.hello },
+      actions: { type: 'beginSession', params: ({ event }) => event.hello },
     },
     leave: '.leaving',
     excuse: { actions: 'excuse' },
@@ -190,7 +190,7 @@ export const nodeMachine = setup({
           actions: [
             { type: 'open', params: ({ event }) => event.output },
             { type: 'welcome', params: ({ event }) => event.output },
-            'hear',
+            'recordHeartbeat',
           ],
         },
         onError: 'unseen',
@@ -258,7 +258,7 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
       }),
     },
     actions: {
-      take: assign((_, { session }) => ({
+      beginSession: assign((_, { session }) => ({
         period: ports.heartbeatPeriod(),
         session,
         feed: undefined,
@@ -278,7 +278,7 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
       // An assignment of no session: the agent sees a gap, and sends a hello.
       prompt: ({ context }) => ports.send(context.nodeId, promptFor(term)),
       noteEngine: ({ context }, { engine }) => ports.engine(context.nodeId, engine),
-      hear: ({ context: { lastHeartbeat } }) => {
+      recordHeartbeat: ({ context: { lastHeartbeat } }) => {
         lastHeartbeat.at = clock.now();
       },
     },

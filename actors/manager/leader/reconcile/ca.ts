@@ -21,7 +21,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export interface CaPorts {
   readonly tools: LocalCaTools;
   /** Sends a request to external CAs. Never rejects. */
-  readonly ask: (request: ExternalCaRequest) => Promise<ExternalCaResponse>;
+  readonly queryExternalCa: (request: ExternalCaRequest) => Promise<ExternalCaResponse>;
 }
 export interface CaReconcilerPorts extends CaPorts, ReconcilerPorts {
   readonly bus: Pick<Bus, 'publish'>;
@@ -55,7 +55,10 @@ export class CaReconciler implements ClusterReconciler {
       // the decision itself will throw the same fault
     }
     for (const request of inquiry.requests)
-      inquiry.setResponse(request, await this.#ports.ask(request).catch(() => undefined));
+      inquiry.setResponse(
+        request,
+        await this.#ports.queryExternalCa(request).catch(() => 'failed' as const),
+      );
     return inquiry.replayingTools();
   }
 

@@ -16,7 +16,9 @@ export function stoppedHostsOf(ports: ReconcilerPorts & HostProbePorts): Cluster
       ? await Promise.all(taskProbes(view, node).map((probe) => taskResponds(ports, probe)))
       : [false];
     const responds = !results.includes(false);
-    if ((responds && results.includes(undefined)) || responds !== isUnresponsive(node)) return;
+    const isInconclusive = responds && results.includes(undefined);
+    const wasResponding = !isUnresponsive(node);
+    if (isInconclusive || responds === wasResponding) return;
     await commitPlan(ports, { part: name }, (state, ctx) => ({
       changes: stoppedNodeProbed(state, node, responds, ctx.now),
     }));

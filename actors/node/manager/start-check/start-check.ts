@@ -11,6 +11,7 @@ import { type Clock, pause } from '../../../../lib/clock.ts';
 import { background, type Report } from '../../../../lib/report.ts';
 import { firstToEnd } from '../../../../lib/scopes.ts';
 import type { Manager } from '../../../manager/manager.ts';
+import type { JournalCheck } from '../../../manager/replica/replica.ts';
 import { type LogFollower, otherManagers } from '../log-follower.ts';
 import type { OwnManager } from '../own-manager.ts';
 import type { ManagerFiles, ManagerPorts } from '../ports.ts';
@@ -30,7 +31,7 @@ export interface StartHandlerPorts {
   /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
   readonly hasHadQuorum: () => boolean;
   readonly onOlder: (why: string, managers: number) => void;
-  readonly isOnLog: (kept: number, hash: string) => Promise<true | string | undefined>;
+  readonly isOnLog: (kept: number, hash: string) => Promise<JournalCheck>;
 }
 
 /** Responds to another manager's start announcement. It checks both directions: the sender's disk may be rolled back, or this one. */
@@ -48,11 +49,12 @@ export async function handleStart(
   const last = announcement.starts.at(-1);
   if (last !== undefined)
     await note({ ...last, kept: announcement.kept ?? 0, generation: announcement.generation });
-  const log =
+  const check =
     ending || announcement.fresh || announcement.kept === undefined
-      ? undefined
+      ? 'unknown'
       : await isOnLog(announcement.kept, announcement.hash);
-  return { ...before, ...(log !== undefined && { log }) };
+  if (check === 'unknown') return before;
+  return { ...before, log: check === 'agrees' ? true : check.contradiction };
 }
 
 export interface StartQueryPorts<T> {
@@ -80,7 +82,7 @@ export type StartVerdict =
   | { readonly kind: 'older'; readonly why: string; readonly managers: number };
 
 /** Times, ms: for one response; for the whole wait for managers that are stopping their servers, or for any at all; between rounds. */
-const timesMs = { answer: 2_000, whole: 15_000, again: 300 } as const;
+const timesMs = { response: 2_000, whole: 15_000, again: 300 } as const;
 
 /** Queries the other managers about the data on this disk. Those that do not reply are ignored, because the majority must continue. */
 export async function queryOthers<T>(
@@ -131,7 +133,7 @@ async function queryAll<T>(
 ): Promise<ReadonlyMap<T, StartCheckResponse>> {
   const responses = new Map<T, StartCheckResponse>();
   const end = new AbortController();
-  const timer = clock.setTimeout(() => end.abort(), timesMs.answer);
+  const timer = clock.setTimeout(() => end.abort(), timesMs.response);
   const within = firstToEnd([scope, end.signal]);
   await Promise.all(
     others.map(async (other) => {
@@ -288,7 +290,7 @@ export class StartCheck {
       isOnLog: (kept, hash) =>
         manager?.generation === announcement.generation
           ? manager.isOnLog(kept, hash)
-          : Promise.resolve(undefined),
+          : Promise.resolve('unknown'),
     });
     if (typeof response.log === 'string')
       this.#reportDivergence(nodeId, announcement, response.log);

@@ -51,7 +51,7 @@ const actors = sessionActors({} as SessionPorts);
 
 const reply = (): void => undefined;
 const feed: GraphOptions = {
-  contents: { next: [{ ask: { seq: 1, bytes: 1, holdMs: 1, reply } }], keep: [{ reply }] },
+  contents: { next: [{ request: { seq: 1, bytes: 1, holdMs: 1, reply } }], keep: [{ reply }] },
 };
 const feedMachine = feedLogic(() => ({ feed: new Feed(() => 0), read: () => undefined }));
 

@@ -17,7 +17,7 @@ async function watch(behave: Behaviour, againAtS?: number) {
   const [clock, changes, asked] = [new VirtualClock(), [] as string[], [] as number[]];
   const start = clock.now();
   const second = (): number => Math.round((clock.now() - start) / 1_000);
-  const ask = async (isMalformed: boolean): Promise<ProbeResult> => {
+  const sendProbe = async (isMalformed: boolean): Promise<ProbeResult> => {
     const [result, afterS] = behave(second(), isMalformed);
     if (!isMalformed) asked.push(second());
     if (afterS > 0) await pause(clock, afterS * 1_000, new AbortController().signal);
@@ -29,7 +29,10 @@ async function watch(behave: Behaviour, againAtS?: number) {
     if (!changes.at(-1)?.endsWith(text)) changes.push(`${second()} ${text}`);
   };
   const response = { port: 80, state: 'awaited', isNew: true } as const;
-  const actor = createActor(probeMachine, { clock, input: { clock, ask, onResponse, response } });
+  const actor = createActor(probeMachine, {
+    clock,
+    input: { clock, sendProbe, onResponse, response },
+  });
   actor.start();
   for (await settle(); second() < 600; await settle()) {
     clock.advance(1_000);

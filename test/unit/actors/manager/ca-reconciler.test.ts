@@ -27,7 +27,7 @@ function duty() {
   const hub = new MemoryHub(new VirtualClock());
   const ca = new CaReconciler({
     tools: tools(),
-    ask: () => Promise.reject(new Error('there is no external CA')),
+    queryExternalCa: () => Promise.reject(new Error('there is no external CA')),
     bus: hub.connect(),
     view: store,
     now: () => wall,

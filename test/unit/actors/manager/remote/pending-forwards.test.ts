@@ -81,7 +81,7 @@ test('behind the claim of a newer leader it certainly was not done', async () =>
 
 test('a leader of before says nothing of a command for the newest', async () => {
   const { clock, write, forwards } = await build();
-  const running = forwards.run({ id: 'a', epoch: 2 }, () => Promise.resolve(undefined), limitMs);
+  const running = forwards.run({ id: 'a', epoch: 2 }, () => Promise.resolve('unknown'), limitMs);
   write(1);
   write(2);
   const gaveUp = expect(running).rejects.toThrow('context deadline exceeded');
@@ -92,10 +92,10 @@ test('a leader of before says nothing of a command for the newest', async () => 
 test('the leader’s answer counts, whatever it is', async () => {
   const { forwards } = await build();
   const forward = { id: 'a', epoch: 1 };
-  const answer = (outcome: { result: unknown; index: number } | undefined) =>
-    forwards.run(forward, () => Promise.resolve({ outcome }), limitMs);
+  const answer = (outcome: { result: unknown; index: number } | 'not-applied') =>
+    forwards.run(forward, () => Promise.resolve(outcome), limitMs);
   expect(await answer({ result: 'x', index: 7 })).toEqual({ result: 'x', index: 7 });
-  expect(await answer(undefined)).toBeUndefined();
+  expect(await answer('not-applied')).toBeUndefined();
   const refused = forwards.run(forward, () => Promise.reject(new Error('name in use')), limitMs);
   await expect(refused).rejects.toThrow('name in use');
 });

@@ -29,7 +29,7 @@ test('every state of the membership can be reached by some node', () => {
     unreachableStates(
       membershipMachine.provide({
         actions: {
-          look: assign({
+          refreshFacts: assign({
             facts: {
               identity: undefined,
               isLocked: false,

@@ -31,7 +31,7 @@ async function hear(what: Partial<StartCheckRequest>, ports: Partial<StartHandle
       own: { generation: 2, starts: [start(7)], kept: 20 },
       hasHadQuorum: () => false,
       onOlder: (why) => ended.push(why),
-      isOnLog: () => Promise.resolve(undefined),
+      isOnLog: () => Promise.resolve('unknown'),
       ...ports,
     },
   );
@@ -54,8 +54,11 @@ describe('who is told of a start', () => {
     expect(answer).toEqual({ seen: 5, managers: 3 });
   });
   test('says whether the journal is on the log', async () => {
-    for (const log of [true, 'record 20'] as const)
-      expect((await hear({}, { isOnLog: () => Promise.resolve(log) })).answer.log).toBe(log);
+    for (const [check, log] of [
+      ['agrees', true],
+      [{ contradiction: 'record 20' }, 'record 20'],
+    ] as const)
+      expect((await hear({}, { isOnLog: () => Promise.resolve(check) })).answer.log).toBe(log);
   });
   test('ends his own server when his disk is the older one', async () => {
     const { answer, ended } = await hear({ seen: { ...start(9), kept: 9 } });
