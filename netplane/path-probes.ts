@@ -15,7 +15,7 @@ import type { Encryption } from './links/encryption.ts';
 import { underlayAddress } from './links/underlay.ts';
 import { isNeeded, type PlaneParts } from './presence.ts';
 import type { Table } from './tables/tables.ts';
-import { remoteOf } from './tables/traces.ts';
+import { remoteOf } from './tables/row-settings.ts';
 
 export interface PathProbesOptions extends Pick<PlaneParts, 'self' | 'presences' | 'problems'> {
   readonly machine: Pick<PlaneParts['machine'], 'openEcho' | 'uplink'>;
@@ -75,13 +75,13 @@ export class PathProbes {
       if (path.isEncrypted && outcome === 'silent') await encryption.resetEndpoint(path.address);
       // the remedy for the tunnel is a rule on this node
       const isBlocked = path.isEncrypted && outcome === 'blocked';
-      return { path, isBlocked, isMissed: !isBlocked && (outcome ?? 'answered') !== 'answered' };
+      return { path, isBlocked, isMissed: !isBlocked && (outcome ?? 'responded') !== 'responded' };
     });
     const results = await Promise.all(probes);
-    // silence proves nothing while this node does not even hear itself
-    const canHear =
-      results.some(({ isMissed }) => isMissed) && (await plain?.probe(own)) === 'answered';
-    for (const { path, isMissed } of results) this.#history.note(path, canHear && isMissed);
+    // silence proves nothing while this node does not even reach itself
+    const reachesItself =
+      results.some(({ isMissed }) => isMissed) && (await plain?.probe(own)) === 'responded';
+    for (const { path, isMissed } of results) this.#history.note(path, reachesItself && isMissed);
     if (results.some(({ isBlocked }) => isBlocked))
       problems.fail('tunnel output', `It ${blockedOutput.what}. ${blockedOutput.remedy}`);
     else problems.resolve('tunnel output');

@@ -6,7 +6,7 @@ import type { DeviceNames } from './links/names.ts';
 import type { Machine } from './ports.ts';
 import type { Problems } from './problems.ts';
 import type { Table } from './tables/tables.ts';
-import { gatewayOf } from './tables/traces.ts';
+import { gatewayOf } from './tables/row-settings.ts';
 
 /** What the parts of the netplane share. */
 export interface PlaneParts {

@@ -17,7 +17,7 @@ import { Rules } from './firewall/rules.ts';
 import { type Mesh, type Shape, sourcePorts, type Underlay } from './firewall/ruleset.ts';
 import type { Sleepers } from './connections/sleepers.ts';
 import type { Touched } from './tables/tables.ts';
-import { gatewayOf, tracesOf } from './tables/traces.ts';
+import { gatewayOf, settingsOf } from './tables/row-settings.ts';
 
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly machine: Pick<
@@ -56,15 +56,15 @@ export class Traffic {
   }
 
   /** Updates the settings for changed or removed rows. */
-  trace({ id, table, subnet, peers }: Presence, keys: Iterable<string>): void {
+  updateSettings({ id, table, subnet, peers }: Presence, keys: Iterable<string>): void {
     const { self, sleepers } = this.#options;
     const ofPeers = new Map<string, Entries>();
     const ofElements = new Map<string, Entries>();
     for (const key of keys) {
-      const traces = tracesOf(table, key, self, subnet);
-      ofPeers.set(key, traces.peers);
-      ofElements.set(`${id}/${key}`, traces.elements);
-      if (traces.elements.some(([, value]) => isHeldVerdict(value))) sleepers.watch();
+      const settings = settingsOf(table, key, self, subnet);
+      ofPeers.set(key, settings.peers);
+      ofElements.set(`${id}/${key}`, settings.elements);
+      if (settings.elements.some(([, value]) => isHeldVerdict(value))) sleepers.watch();
     }
     peers.set(ofPeers);
     this.#rules.elements.set(ofElements);

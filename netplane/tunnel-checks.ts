@@ -51,7 +51,7 @@ export async function probePeers(
     peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(probe)),
   );
   return {
-    unreachable: peerIds.filter((_, i) => results[i] !== 'answered'),
+    unreachable: peerIds.filter((_, i) => results[i] !== 'responded'),
     ...(results.includes('blocked') && { isOutputBlocked: true }),
   };
 }

@@ -156,20 +156,23 @@ export class DnsResponder {
   async #respond({ client, message, transport, reply }: IncomingQuery): Promise<void> {
     const { names, random } = this.#options;
     const verdict = resolveQuery(names, client, message, transport, random);
-    if (verdict?.kind === 'answer') return reply(verdict.bytes);
+    if (verdict?.kind === 'respond') return reply(verdict.bytes);
     // Queries above the limit are dropped: resolvers repeat them after a while.
     if (verdict === undefined || this.#pendingForwards >= limits.dnsQueriesMax) return;
     this.#pendingForwards += 1;
     try {
       const upstreams = names.upstreams(client);
-      const isLeft = upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
-      const found = isLeft ? undefined : await queryUpstreams(upstreams, message, transport);
-      const isOutside = found !== undefined && isKnown(found);
+      const isLeftToEngine =
+        upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
+      const found = isLeftToEngine
+        ? undefined
+        : await queryUpstreams(upstreams, message, transport);
+      const isKnownUpstream = found !== undefined && isKnown(found);
       // Unlike NXDOMAIN, a failure makes the engine's resolver query the container's own servers.
-      const negative = upstreams.leftToEngine ? undefined : found;
-      const response = isOutside
+      const negativeResponse = upstreams.leftToEngine ? undefined : found;
+      const response = isKnownUpstream
         ? found
-        : (verdict.otherwise ?? negative ?? serverFailureResponse(message));
+        : (verdict.otherwise ?? negativeResponse ?? serverFailureResponse(message));
       if (response !== undefined) reply(response);
     } finally {
       this.#pendingForwards -= 1;

@@ -28,9 +28,9 @@ function addressIn(name: string): string | undefined {
 
 /** The result of a query: a response, or a request to other name servers. */
 export type DnsResult =
-  | { readonly kind: 'answer'; readonly bytes: Buffer }
+  | { readonly kind: 'respond'; readonly bytes: Buffer }
   /** The query must be forwarded. `otherwise` is the response to send if the upstream servers do not know the name. */
-  | { readonly kind: 'ask'; readonly otherwise?: Buffer };
+  | { readonly kind: 'forward'; readonly otherwise?: Buffer };
 
 /**
  * Answers a query for the cluster's names.
@@ -48,7 +48,7 @@ export function resolveQuery(
   const query = queryFrom(bytes);
   if (query === undefined) return undefined;
   const reply = (answers: readonly Answer[], code = 0): DnsResult => ({
-    kind: 'answer',
+    kind: 'respond',
     bytes: response(query, answers, code, transport),
   });
   const [question, ...others] = query.questions ?? [];
@@ -61,7 +61,7 @@ export function resolveQuery(
     if (known !== undefined) return reply([record(question, 'PTR', known)]);
   }
   const found = source.resolve(client, name);
-  if (found === undefined) return { kind: 'ask' };
+  if (found === undefined) return { kind: 'forward' };
   if (found.addresses.length === 0) return reply([], rcode.noSuchName);
   // Record types that the name does not have are empty, which is not an error.
   const recordsOf = (type: 'A' | 'AAAA', addresses: readonly string[]): readonly Answer[] =>
@@ -72,7 +72,7 @@ export function resolveQuery(
       : [];
   const answers = [...recordsOf('A', found.addresses), ...recordsOf('AAAA', found.ipv6 ?? [])];
   if (found.yields !== true) return reply(answers);
-  return { kind: 'ask', otherwise: response(query, answers, 0, transport) };
+  return { kind: 'forward', otherwise: response(query, answers, 0, transport) };
 }
 
 /** Reports whether an upstream server's response confirms the name, that is, has no error code. */

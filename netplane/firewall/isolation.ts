@@ -2,7 +2,7 @@
 import { probePort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { routingMarks } from '../links/routing.ts';
 import type { Entries } from '../tables/ledger.ts';
-import { markBits } from '../tables/traces.ts';
+import { markBits } from '../tables/row-settings.ts';
 import { addressType, oneOf, protocols } from './syntax.ts';
 
 /**

@@ -39,7 +39,7 @@ export async function openEcho({ local, port, isPeer }: EchoOptions): Promise<Ec
   const waiting = new Map<string, (outcome: ProbeOutcome) => void>();
   socket.on('message', (message, { address }) => {
     const text = message.length === request.length ? message.toString() : '';
-    if (text === reply) waiting.get(address)?.('answered');
+    if (text === reply) waiting.get(address)?.('responded');
     if (text === request && isPeer(address)) socket.send(reply, port, address, () => undefined);
   });
   await once(socket.bind(echoPort, local), 'listening').catch((error: unknown) => {

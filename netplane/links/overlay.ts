@@ -7,7 +7,7 @@ import type { DeviceNames } from './names.ts';
 import type { Firewall, NetworkDevice, Opening, Routing } from '../ports.ts';
 import type { Presence } from '../presence.ts';
 import { routingTable } from './routing.ts';
-import { gatewayMac, gatewayOf } from '../tables/traces.ts';
+import { gatewayMac, gatewayOf } from '../tables/row-settings.ts';
 import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 
 /** A network on this machine: a bridge of the engine with a VXLAN device to the other nodes. */

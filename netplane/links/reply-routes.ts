@@ -9,7 +9,7 @@ import { isMeshPort } from '../../domain/model/ports.ts';
 import { localNetworks } from '../../domain/spec/networks.ts';
 import type { Problems } from '../problems.ts';
 import type { TableStore } from '../tables/tables.ts';
-import { gatewayOf, subnetWith } from '../tables/traces.ts';
+import { gatewayOf, subnetWith } from '../tables/row-settings.ts';
 import { type RoutingRule, routingTable } from './routing.ts';
 
 export type RoutedTask = Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>;

@@ -1,4 +1,4 @@
-import { markBits } from '../tables/traces.ts';
+import { markBits } from '../tables/row-settings.ts';
 
 /*
  * Routes to containers on the cluster's networks are in a separate routing table, so that a network's subnet never hides other

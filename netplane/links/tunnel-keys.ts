@@ -90,7 +90,7 @@ export class TunnelKeys {
     return keys;
   }
 
-  /** Returns whether the keys were stored. After a failure, the next call of `newest` or `knownAs` tries again. */
+  /** Returns whether the keys were stored. After a failure, the next call of `publicKeyToAnnounce` or `keysFor` tries again. */
   #save(keys: StoredTunnelKeys): boolean {
     const { keyStore, problems } = this.#options;
     try {

@@ -5,7 +5,7 @@ import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 export const probeLength = 9;
 
 /** `blocked`: this machine's own firewall has refused to send the probe. */
-export type ProbeOutcome = 'answered' | 'silent' | 'blocked';
+export type ProbeOutcome = 'responded' | 'silent' | 'blocked';
 
 const responseMs = 1_000;
 
@@ -28,7 +28,7 @@ export function probeTunnel(address: string): Promise<ProbeOutcome> {
     };
     socket.on(
       'error',
-      ({ code }: NodeJS.ErrnoException) => code === 'ENOPROTOOPT' && end('answered'),
+      ({ code }: NodeJS.ErrnoException) => code === 'ENOPROTOOPT' && end('responded'),
     );
     socket.on('connect', () => socket.send(Buffer.alloc(1), onSent));
     socket.connect(sealedPort, address);

@@ -60,7 +60,7 @@ export async function measureRules(progress: (line: string) => void): Promise<Ru
     });
     const timed = async (keys: readonly string[]): Promise<number> => {
       const began = performance.now();
-      traffic.trace(presence, keys);
+      traffic.updateSettings(presence, keys);
       if (!(await traffic.direct())) throw new Error('the rules were not taken');
       return performance.now() - began;
     };

@@ -36,14 +36,14 @@ const done = (): Promise<void> => Promise.resolve();
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'faults-'));
   [host, clock, scope] = [new Host(), new VirtualClock(), new AbortController()];
-  [probed, resets, deaf, tunnelOutcome] = [[], [], new Set(), 'answered'];
+  [probed, resets, deaf, tunnelOutcome] = [[], [], new Set(), 'responded'];
   const realNow = performance.now.bind(performance);
   jest.spyOn(performance, 'now').mockImplementation(() => realNow() + clock.now());
   host.machine.openEcho = async () => ({
     async probe(address) {
       probed.push(address);
       if (address.startsWith('169.254.')) return tunnelOutcome;
-      return deaf.has(address) ? 'silent' : 'answered';
+      return deaf.has(address) ? 'silent' : 'responded';
     },
     close: () => undefined,
   });

@@ -61,9 +61,9 @@ export class Host {
     routeLoopback: () => Promise.resolve(),
     hairpin: () => Promise.resolve(true),
     resize: () => Promise.resolve(),
-    probeTunnel: () => Promise.resolve('answered'),
+    probeTunnel: () => Promise.resolve('responded'),
     openEcho: () =>
-      Promise.resolve({ probe: () => Promise.resolve('answered'), close: () => undefined }),
+      Promise.resolve({ probe: () => Promise.resolve('responded'), close: () => undefined }),
     loosen: () => Promise.resolve(),
     filterBridges: () => Promise.resolve(),
   };

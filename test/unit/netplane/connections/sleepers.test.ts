@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { ArrivalListener } from '../../../../netplane/connections/arrivals.ts';
 import { heldChain, heldChainIn } from '../../../../netplane/connections/held.ts';
-import { Problems } from '../../../../netplane/problems.ts';
+import { Problems, todoFor } from '../../../../netplane/problems.ts';
 import { Sleepers } from '../../../../netplane/connections/sleepers.ts';
 import { Host } from '../host.ts';
 
@@ -53,4 +53,22 @@ test('a watch that keeps failing is started once for each check, logged once, an
   expect(events).toEqual(['network_trouble', 'network_mended']);
   sleepers.stop();
   expect(running.size).toBe(0);
+});
+
+test('the reason that is reported for a failed watch has a remedy', () => {
+  const listeners: ArrivalListener[] = [];
+  const reasons: string[] = [];
+  const arrivals = (listener: ArrivalListener) => {
+    listeners.push(listener);
+    return () => undefined;
+  };
+  new Sleepers({
+    machine: { ...new Host().machine, arrivals },
+    problems: new Problems((_, fields) => reasons.push((fields as { reason: string }).reason)),
+    onHeld: () => undefined,
+  }).watch();
+  for (const { onFailure } of listeners) onFailure(new Error('nft monitor trace ended: 1'));
+  expect(reasons.map(todoFor)).toEqual([
+    expect.stringContaining('setpriv --pdeathsig KILL nft monitor trace'),
+  ]);
 });

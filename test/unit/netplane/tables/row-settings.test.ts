@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { ServiceRow, TableRow, TaskRow } from '../../../../domain/model/network-rows.ts';
 import { heldVerdict } from '../../../../netplane/connections/held.ts';
 import { Table } from '../../../../netplane/tables/tables.ts';
-import { type Traces, tracesOf } from '../../../../netplane/tables/traces.ts';
+import { type RowSettings, settingsOf } from '../../../../netplane/tables/row-settings.ts';
 import { aNetworkRow } from '../../domain/orchestration/network/state.ts';
 
 const self = 'n1';
@@ -37,12 +37,12 @@ function tableWith(fields: Parameters<typeof aNetworkRow>[0], ...rows: TableRow[
   table.apply({ networkId: 'net', isWhole: true, put, remove: [] });
   return table;
 }
-const elementsOf = ({ elements }: Traces): readonly string[] =>
+const elementsOf = ({ elements }: RowSettings): readonly string[] =>
   elements.map(([name, value]) => (value === '' ? name : `${name} = ${value}`));
 
 test('a published port leads to the tasks that serve', () => {
   const table = tableWith({ isIngress: true }, service(), task(1, self), task(2, 'n2', false));
-  expect(elementsOf(tracesOf(table, 'service/web', self))).toEqual([
+  expect(elementsOf(settingsOf(table, 'service/web', self))).toEqual([
     'ip targets 10.0.1.11 . tcp . 80',
     'ip targets 10.0.1.12 . tcp . 80',
     'ip tcp_backends 8080 . 0 = 10.0.1.11 . 80',
@@ -54,7 +54,7 @@ test('to those of this node only, where the service wants it and has some here',
   const rows = [service({ prefersLocal: true }), task(1, self), task(2, 'n2'), task(3, 'n2')];
   const table = tableWith({ isIngress: true }, ...rows);
   const counts = (at: string): string | undefined =>
-    elementsOf(tracesOf(table, 'service/web', at)).at(-1);
+    elementsOf(settingsOf(table, 'service/web', at)).at(-1);
   expect(counts(self)).toBe('ip tcp_services 8080 = goto tcp_1');
   expect(counts('n2')).toBe('ip tcp_services 8080 = goto tcp_2');
   expect(counts('n3')).toBe('ip tcp_services 8080 = goto tcp_3');
@@ -66,7 +66,7 @@ test.each([
   ['eth1', 'ip tcp_at_device "eth1" . 8080 = goto tcp_1'],
 ])('published at %s only', (bind, element) => {
   const table = tableWith({ isIngress: true }, service({ bind }), task(1, 'n2'));
-  expect(elementsOf(tracesOf(table, 'service/web', self)).at(-1)).toBe(element);
+  expect(elementsOf(settingsOf(table, 'service/web', self)).at(-1)).toBe(element);
 });
 
 test('a target is open to other services only if one of its ports is published on all addresses', () => {
@@ -79,7 +79,7 @@ test('a target is open to other services only if one of its ports is published o
     port(4, 82, '0.0.0.0'),
   ];
   const table = tableWith({ isIngress: true }, service({ boundPorts }), task(1, 'n2', false));
-  expect(elementsOf(tracesOf(table, 'service/web', self))).toEqual([
+  expect(elementsOf(settingsOf(table, 'service/web', self))).toEqual([
     'ip targets 10.0.1.11 . tcp . 80',
     'ip bound_targets 10.0.1.11 . tcp . 80',
     'ip bound_targets 10.0.1.11 . tcp . 81',
@@ -89,7 +89,7 @@ test('a target is open to other services only if one of its ports is published o
 
 test('a virtual address is refused while nobody serves', () => {
   const table = tableWith({}, service({ virtualIp: '10.0.1.2' }), task(1, 'n2', false));
-  expect(elementsOf(tracesOf(table, 'service/web', self))).toEqual(['ip idle 10.0.1.2']);
+  expect(elementsOf(settingsOf(table, 'service/web', self))).toEqual(['ip idle 10.0.1.2']);
 });
 
 test.each([
@@ -97,7 +97,7 @@ test.each([
   [true, '169.254.64.2'],
 ])('packets to a task elsewhere (encrypted: %p) go to %s', (isEncrypted, remote) => {
   const table = tableWith({ isEncrypted }, service(), task(1, 'n2'));
-  expect(tracesOf(table, 'task/t1', self).peers).toEqual([
+  expect(settingsOf(table, 'task/t1', self).peers).toEqual([
     ['neigh 10.0.1.11', '02:42:0a:00:01:0b'],
     ['fdb 02:42:0a:00:01:0b', remote],
   ]);
@@ -112,7 +112,7 @@ test('each subnet of a network has its own devices, and packets pass between the
     { ...task(2, 'n2'), address: '10.0.9.2' },
   ];
   const table = tableWith({ overlay }, ...rows);
-  const of = (key: string, subnet: number): Traces => tracesOf(table, key, self, subnet);
+  const of = (key: string, subnet: number): RowSettings => settingsOf(table, key, self, subnet);
   expect([0, 1].map((n) => of('task/t2', n).peers.length)).toEqual([0, 2]);
   expect([0, 1].map((n) => of('task/t1', n).peers.length)).toEqual([2, 0]);
   expect(elementsOf(of('service/web', 0))).toContain('ip vip_backends 10.0.1.2 . 1 = 10.0.9.2');
@@ -137,19 +137,19 @@ test('on a network with IPv6 every address has its counterpart', () => {
     task(1, 'n2'),
     task(2, self),
   );
-  expect(tracesOf(table, 'task/t1', self).peers).toEqual([
+  expect(settingsOf(table, 'task/t1', self).peers).toEqual([
     ['neigh 10.0.1.11', '02:42:0a:00:01:0b'],
     ['neigh fd00::b', '02:42:0a:00:01:0b'],
     ['fdb 02:42:0a:00:01:0b', '192.0.2.2'],
   ]);
-  const web = tracesOf(table, 'service/web', self);
+  const web = settingsOf(table, 'service/web', self);
   expect(web.peers.map(([name]) => name)).toEqual(['neigh 10.0.1.2', 'neigh fd00::2']);
   expect(elementsOf(web).slice(3)).toEqual([
     'ip6 vip_backends fd00::2 . 0 = fd00::b',
     'ip6 vip_backends fd00::2 . 1 = fd00::c',
     'ip6 vip_services fd00::2 = goto vip_2',
   ]);
-  expect(elementsOf(tracesOf(table, 'task/t2', self))).toContain('ip6 hairpin fd00::c . fd00::c');
+  expect(elementsOf(settingsOf(table, 'task/t2', self))).toContain('ip6 hairpin fd00::c . fd00::c');
 });
 
 test('an ingress network with IPv6 publishes ports by both, unless they are for one address', () => {
@@ -158,7 +158,9 @@ test('an ingress network with IPv6 publishes ports by both, unless they are for 
   const publish = (bind?: string): readonly string[] => {
     const own = service(bind === undefined ? {} : { bind });
     const table = tableWith({ overlay, isIngress: true }, own, task(1, 'n2'));
-    return elementsOf(tracesOf(table, 'service/web', self)).filter((one) => one.startsWith('ip6'));
+    return elementsOf(settingsOf(table, 'service/web', self)).filter((one) =>
+      one.startsWith('ip6'),
+    );
   };
   const backend = 'ip6 tcp_backends 8080 . 0 = fd00::10b . 80';
   const target = 'ip6 targets fd00::10b . tcp . 80';
@@ -172,20 +174,20 @@ test('clients of a service that sleeps wait, and connections are counted where t
   const sleeper = service({ isCounted: true, holdsClients: true });
   const verdict = heldVerdict('web');
   const held = tableWith({ isIngress: true }, sleeper);
-  expect(elementsOf(tracesOf(held, 'service/web', self))).toEqual([
+  expect(elementsOf(settingsOf(held, 'service/web', self))).toEqual([
     `ip tcp_services 8080 = ${verdict}`,
   ]);
   const bound = tableWith({ isIngress: true }, { ...sleeper, bind: '192.0.2.7' });
-  expect(elementsOf(tracesOf(bound, 'service/web', self))).toEqual([
+  expect(elementsOf(settingsOf(bound, 'service/web', self))).toEqual([
     `ip tcp_at_address 192.0.2.7 . 8080 = ${verdict}`,
   ]);
   const back = tableWith({}, { ...sleeper, virtualIp: '10.0.1.2' });
-  expect(elementsOf(tracesOf(back, 'service/web', self))).toEqual([
+  expect(elementsOf(settingsOf(back, 'service/web', self))).toEqual([
     'ip idle 10.0.1.2',
     `ip vip_services 10.0.1.2 = ${verdict}`,
   ]);
   const awake = tableWith({ isIngress: true }, sleeper, task(1, self));
-  expect(elementsOf(tracesOf(awake, 'service/web', self)).at(-1)).toBe(
+  expect(elementsOf(settingsOf(awake, 'service/web', self)).at(-1)).toBe(
     'ip tcp_services 8080 = goto tcp_1_counted',
   );
 });

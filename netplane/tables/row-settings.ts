@@ -16,15 +16,15 @@ import type { Table } from './tables.ts';
 import { underlayAddress } from '../links/underlay.ts';
 import { tunnelAddress } from '../links/wireguard.ts';
 
-/** The kernel settings that follow from one row of a network's table. They are unrelated to OpenTelemetry traces. */
-export interface Traces {
+/** The kernel settings that follow from one row of a network's table. */
+export interface RowSettings {
   /** On the network's VXLAN device: `neigh ADDRESS` → its MAC, `fdb MAC` → its node. */
   readonly peers: Entries;
   /** In natswarm's nftables: `FAMILY SET KEY` → the value of a map, empty for a set. */
   readonly elements: Entries;
 }
 
-const none: Traces = { peers: [], elements: [] };
+const none: RowSettings = { peers: [], elements: [] };
 
 /**
  * Returns the VXLAN peers and nftables elements that one row requires on this node.
@@ -32,7 +32,7 @@ const none: Traces = { peers: [], elements: [] };
  * @param self ID of this node
  * @param subnet position of the subnet whose devices are meant
  */
-export function tracesOf(table: Table, key: string, self: string, subnet = 0): Traces {
+export function settingsOf(table: Table, key: string, self: string, subnet = 0): RowSettings {
   const network = table.network && ofSubnet(table.network, subnet);
   const [kind, id] = key.split('/') as ['network' | 'node' | 'service' | 'task', string];
   const row = table.get(kind, id);
@@ -47,10 +47,10 @@ export function tracesOf(table: Table, key: string, self: string, subnet = 0): T
       return isOn(table, row.virtualIp, subnet) ? ofService(table, network, row) : none;
     case 'task': {
       if (!isOn(table, row.address, subnet)) return none;
-      const traces = row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
+      const settings = row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
       return row.isProxy
-        ? { ...traces, elements: [...traces.elements, [`ip proxies ${row.address}`, '']] }
-        : traces;
+        ? { ...settings, elements: [...settings.elements, [`ip proxies ${row.address}`, '']] }
+        : settings;
     }
   }
 }
@@ -111,7 +111,7 @@ const ofNetwork = (
   { overlay, isEncrypted, isProxied }: NetworkRow,
   gateway: string | undefined,
   whole: NetworkRow,
-): Traces => ({
+): RowSettings => ({
   peers: [],
   elements: [
     [`ip networks ${overlay.subnet}`, ''],
@@ -130,7 +130,7 @@ const ofNetwork = (
 });
 
 /** Returns the settings for another node. Responses to clients that connected to it return through it, by their connections' mark. */
-function ofNode(node: NodeRow, network: NetworkRow): Traces {
+function ofNode(node: NodeRow, network: NetworkRow): RowSettings {
   const { isIngress, isEncrypted, overlay } = network;
   const { mesh } = node;
   const remote = remoteOf(node);
@@ -170,7 +170,7 @@ function dualStackAddresses({ overlay }: NetworkRow, address: string): readonly 
   return ipv6 === undefined ? [address] : [address, ipv6];
 }
 
-const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow): Traces => ({
+const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow): RowSettings => ({
   peers: peer(dualStackAddresses(network, address), table.get('node', nodeId), network.isEncrypted),
   elements: [],
 });
@@ -181,7 +181,7 @@ const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow)
  * A task that reaches itself by a virtual address would receive packets from its own address and respond to itself. A user's
  * container is its own service: `docker network connect` gives it a MAC that cannot be chosen (moby#48192).
  */
-function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): Traces {
+function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): RowSettings {
   const elements = dualStackAddresses(network, own).flatMap((address): Entries => {
     const isIpv4 = address === own;
     const toItself = [`${isIpv4 ? 'ip' : 'ip6'} hairpin ${address} . ${address}`, ''] as const;
@@ -208,7 +208,7 @@ function peer(
 }
 
 /** Returns the settings for a service's virtual IP. It resolves to the gateway's MAC, where packets are translated to a task's address. */
-function ofService(table: Table, network: NetworkRow, service: ServiceRow): Traces {
+function ofService(table: Table, network: NetworkRow, service: ServiceRow): RowSettings {
   const { virtualIp } = service;
   if (virtualIp === undefined) return none;
   const { overlay } = network;
@@ -231,7 +231,12 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): Trac
   };
 }
 
-function ofPublished(table: Table, network: NetworkRow, service: ServiceRow, self: string): Traces {
+function ofPublished(
+  table: Table,
+  network: NetworkRow,
+  service: ServiceRow,
+  self: string,
+): RowSettings {
   const backends = publishedBackends(table, service, self);
   const ofIpv6 = backends.flatMap((address) => ipv6Of(network.overlay, address) ?? []);
   const elements = publishedPortsOf(service).flatMap((published): Entries => {
