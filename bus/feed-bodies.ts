@@ -11,7 +11,10 @@ export const feedId = v.pipe(v.string(), v.regex(/^[a-z0-9]{1,64}$/i));
 
 export const feedSeq = countWithin(1, Number.MAX_SAFE_INTEGER);
 
-/** Managers read a stream of a node by pulling, one response at a time, so a slow reader delays only itself. */
+/**
+ * Managers read a stream of a node by pulling, one response at a time, so a slow reader delays only itself.
+ * The wire field `ask` is the request's type.
+ */
 export const feedRequest = v.variant('ask', [
   /** Requests the bytes after response `seq` - 1. A retry gets the same bytes. If there are none, the node waits up to `holdMs`. */
   v.object({

@@ -7,6 +7,7 @@ const flag = v.fallback(v.boolean(), false);
 
 /** The idempotent request that opens a stream of a task's log. `options` is a `LogQuery`. */
 const open = v.object({
+  /** The request's type. */
   ask: v.literal('open'),
   stream: feedId,
   taskId: feedId,

@@ -35,11 +35,14 @@ export interface Bus {
   onConnection(listener: (connected: boolean) => void): Unsubscribe;
 }
 
+/** What happens to an incoming message: it is handled, dropped silently, or gets `refusal` as its response. */
+export type AdmissionResult = 'accept' | 'drop' | { readonly refusal: WireFault };
+
 export interface SubscribeOptions {
   /** Name of a queue group. */
   readonly queue?: string;
-  /** Called for each message before it is read; a message that is not admitted is dropped, or gets the fault as response. */
-  readonly admits?: (subject: string, bytes: number) => boolean | WireFault;
+  /** Called for each message before it is read. Without it, all messages are accepted. */
+  readonly admits?: (subject: string, bytes: number) => AdmissionResult;
   /** Larger bodies are refused unread. */
   readonly bytesMax?: number;
   /** Reports whether the inbox of this node or client may get a response, for subjects that do not identify the sender. */

@@ -12,6 +12,7 @@ export type TunnelTarget = TaskPort | VolumeArchive;
 
 /** The idempotent request that opens a tunnel to a task's port, to a volume or, without `to`, to the node's engine. */
 const open = v.object({
+  /** The request's type. */
   ask: v.literal('open'),
   stream: feedId,
   to: v.exactOptional(v.union([taskPort, volumeArchive])),

@@ -16,21 +16,17 @@ export async function awaitEngine(
   scope: AbortSignal,
 ): Promise<EngineFacts | undefined> {
   let error: string | undefined;
-  const notice = setInterval(
+  using _notice = setInterval(
     () => logger.warn({ engine, error }, 'waiting_for_engine'),
     timingMs.notice,
   );
-  try {
-    while (!scope.aborted)
-      try {
-        await executor.ready(scope);
-        return await engineFacts(engine, firstToEnd([scope, timeoutSignal(timingMs.timeout)]));
-      } catch (thrown) {
-        error = errorText(thrown);
-        await pause(systemClock, timingMs.retry, scope);
-      }
-    return undefined;
-  } finally {
-    clearInterval(notice);
-  }
+  while (!scope.aborted)
+    try {
+      await executor.ready(scope);
+      return await engineFacts(engine, firstToEnd([scope, timeoutSignal(timingMs.timeout)]));
+    } catch (thrown) {
+      error = errorText(thrown);
+      await pause(systemClock, timingMs.retry, scope);
+    }
+  return undefined;
 }

@@ -109,10 +109,7 @@ async function serve(
   const bypass = new GatewayBypass(new EngineClient(config.engineSocket), report);
   if (parts.executor === undefined) background(bypass.follow(scope), report, 'dns_bypass_not_set');
   const { registry = new Registry() } = parts;
-  let escalate: (reason: unknown) => void = () => undefined;
-  const escalated = new Promise<never>((_, reject) => {
-    escalate = reject;
-  });
+  const { promise: escalated, reject: escalate } = Promise.withResolvers<never>();
   const reportNode: Report = (event, fields, level) =>
     report(event, { node: node.local().nodeId, ...fields }, level);
   const supervisor = new Supervisor({

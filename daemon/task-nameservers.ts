@@ -17,11 +17,7 @@ export async function taskNameservers(resolvConf: string): Promise<readonly stri
 
 async function headOf(path: string): Promise<string> {
   if (!(await stat(path)).isFile()) return '';
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(bytesMax), 0, bytesMax, 0);
-    return buffer.toString('utf8', 0, bytesRead);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(bytesMax), 0, bytesMax, 0);
+  return buffer.toString('utf8', 0, bytesRead);
 }

@@ -192,7 +192,7 @@ export async function signExternally(
   return intermediatePem === '' ? leaf : leaf + normalizeCertificates(intermediatePem);
 }
 
-/** Checks whether an external CA is reachable, or has one cross-sign a new root. Never rejects: a failure gives false or undefined. */
+/** Checks whether an external CA is reachable, or has one cross-sign a new root. Never rejects: a failure gives 'failed'. */
 export async function queryExternalCa(
   connect: CfsslConnect,
   query: ExternalCaRequest,
@@ -201,18 +201,20 @@ export async function queryExternalCa(
 ): Promise<ExternalCaResponse> {
   const { rootPem, urls } = query;
   if (query.kind === 'reachable') {
-    for (const url of urls) if (await isReachable(connect, rootPem, url, report)) return true;
-    return false;
+    for (const url of urls)
+      if (await isReachable(connect, rootPem, url, report)) return 'reachable';
+    return 'failed';
   }
   const { newRoot } = query;
   try {
     const client = connect(rootPem);
     // each failure has been reported
-    return await firstOf(client, urls, crossSignBody(newRoot), report, (pem) =>
+    const certPem = await firstOf(client, urls, crossSignBody(newRoot), report, (pem) =>
       acceptCrossSigned(pem, rootPem, newRoot.certPem, nowMs()),
     );
+    return { certPem };
   } catch {
-    return undefined;
+    return 'failed';
   }
 }
 

@@ -126,6 +126,7 @@ interface DriverState<Command, Requested> {
   /** The number of commands that have no response yet. */
   open: number;
   applied?: Command;
+  /** What the latest command requested, as returned by `send`. The name is stored in snapshots. */
   asked?: Requested | undefined;
   /** The outcome so far. It is reported only when no command is open. */
   outcome: Outcome;

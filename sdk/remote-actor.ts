@@ -98,8 +98,8 @@ export class RemoteActor {
           next = undefined;
           const response = await this.#fetchView(last !== undefined, signal);
           // Without a response, an actor that was active has ended meanwhile, and its last state was lost.
-          const isEnded = (published ?? last)?.status === 'active';
-          next ??= response ?? (isEnded ? { status: 'stopped' } : published);
+          const wasActive = (published ?? last)?.status === 'active';
+          next ??= response ?? (wasActive ? { status: 'stopped' } : published);
         }
         const view = next;
         next = undefined;

@@ -105,7 +105,7 @@ export class SimNetwork {
       this.carry(from, target.owner, arrivesAt, () => {
         if (!this.#subscriptions.has(target)) return;
         const { admits, bytesMax } = target.options;
-        if (admits?.(subject, data.length) === false || data.length > (bytesMax ?? data.length))
+        if (admits?.(subject, data.length) === 'drop' || data.length > (bytesMax ?? data.length))
           return;
         const message = { subject, body: decodeBody(data, 'msgpack') };
         const { owner } = target;

@@ -1,4 +1,4 @@
-import type { Bus, BusMessage, Unsubscribe } from '../../bus/ports.ts';
+import type { AdmissionResult, Bus, BusMessage, Unsubscribe } from '../../bus/ports.ts';
 import { loadFrom, type NodeLoad } from '../../bus/protocol.ts';
 import { subjects } from '../../bus/subjects.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -20,12 +20,12 @@ export function watchReports(
   handler: (message: BusMessage) => void,
 ): Unsubscribe {
   const receivedAt = new Map<string, number>();
-  const admits = (subject: string): boolean => {
+  const admits = (subject: string): AdmissionResult => {
     const nodeId = subjects.agentOf(subject);
     const now = clock.now();
-    if (now - (receivedAt.get(nodeId) ?? Number.NEGATIVE_INFINITY) < everyMsMin) return false;
+    if (now - (receivedAt.get(nodeId) ?? Number.NEGATIVE_INFINITY) < everyMsMin) return 'drop';
     receivedAt.set(nodeId, now);
-    return true;
+    return 'accept';
   };
   return bus.subscribe(subjects.agents(verb), handler, { bytesMax: messageBytesMax, admits });
 }

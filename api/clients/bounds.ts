@@ -1,3 +1,4 @@
+import type { AdmissionResult } from '../../bus/ports.ts';
 import type { WireFault } from '../../bus/wire-fault.ts';
 import { TokenBucket } from '../../domain/common/bucket.ts';
 import { limits } from '../../domain/common/limits.ts';
@@ -43,18 +44,18 @@ export class ClientBounds {
     this.#ports = ports;
   }
 
-  /** Applies the rate limits to a message. Returns true to accept it, a fault to respond with, or false to drop it silently. */
-  admit(client: string, size: number): true | WireFault | false {
+  /** Applies the rate limits to a message. */
+  admit(client: string, size: number): AdmissionResult {
     const { now: clock, openRequestsOf, cutOff } = this.#ports;
     const now = clock();
     const sender = this.#sender(client, now);
-    if (sender.isCutOff) return false;
+    if (sender.isCutOff) return 'drop';
     const count = openRequestsOf(client) < limits.clientRequestsMax ? 1 : overLimitCost;
-    if (sender.messages.take(count, now) && sender.bytes.take(size, now)) return true;
-    if (sender.refusals.take(1, now)) return refusal;
+    if (sender.messages.take(count, now) && sender.bytes.take(size, now)) return 'accept';
+    if (sender.refusals.take(1, now)) return { refusal };
     sender.isCutOff = true;
     cutOff(client);
-    return false;
+    return 'drop';
   }
 
   forget(client: string): void {

@@ -66,13 +66,14 @@ export class MissedEvents {
 
   /** Responds to another manager that lacks some events, because it started later or was disconnected. */
   async handleManagerRequest({ body, reply }: BusMessage): Promise<void> {
-    const { client: id, allow, asked } = plainFields(body) ?? {};
+    // `asked` is the wire name of the client's request.
+    const { client: id, allow, asked: request } = plainFields(body) ?? {};
     // a manager that has just started may be behind the other one
     const owner = ownerOf(await this.#options.manager.read(), String(id));
     // a task has the permissions of its own version of the service
     const Allow = Array.isArray(allow) ? allow.map(String) : owner?.spec.Allow;
     const client = owner && { ...owner, spec: { ...owner.spec, Allow: Allow ?? [] } };
-    reply?.(client && (await this.#localPage(client, plainFields(asked) ?? {})));
+    reply?.(client && (await this.#localPage(client, plainFields(request) ?? {})));
   }
 
   async #page(client: Client, request: MissedRequest): Promise<PastPage> {

@@ -238,19 +238,15 @@ export class ClientRequests {
     const operation = name as BusOperation;
     // Long polls must not use up the client's limit of open requests.
     const mustNotWait = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
-    const response = await (this.#runConnectionOperation(
+    const connectionResponse = this.#runConnectionOperation(
       client,
       id,
       operation,
       authorized,
       warnings.length === 0 ? inbox : undefined,
-    ) ??
-      this.#run(
-        client,
-        operation,
-        mustNotWait ? { ...authorized, waitMs: 0 } : authorized,
-        caller,
-      ));
+    );
+    const toRun = mustNotWait ? { ...authorized, waitMs: 0 } : authorized;
+    const response = await (connectionResponse ?? this.#run(client, operation, toRun, caller));
     if (warnings.length === 0) return { index: view.index, ...response };
     return {
       index: view.index,

@@ -70,7 +70,7 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     }),
     bus.subscribe(subjects.services, (message) => discovery.respond(message), {
       bytesMax: discoveryBytesMax,
-      admits: () => discoveryRequests.take(1, now()),
+      admits: () => (discoveryRequests.take(1, now()) ? 'accept' : 'drop'),
       // Respond only to clients, because a node could mistake a response in its inbox for another one.
       mayRespondTo: (id) => clientOf(manager.view(), id) !== undefined,
     }),

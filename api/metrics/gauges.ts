@@ -135,7 +135,7 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   natswarm_troubles: {
     help: 'Services and nodes with problems, including this manager, by kind',
-    of: ({ state }) => by('kind', state?.troubles),
+    of: ({ state }) => by('kind', state?.problems),
   },
   natswarm_volume_bytes: {
     help: 'Size of each copy of a local volume; the active copy has the state live',

@@ -63,7 +63,7 @@ export function countState(view: View, now: number, nodeMetrics: NodeMetrics = {
     shortServices: missing.filter((count) => count > 0).length,
     missingTasks: missing.reduce((sum, count) => sum + count, 0),
     updates: countBy(updateStates, services, ({ updateStatus }) => updateStatus?.state),
-    troubles: countBy(problemKinds, problemOccurrences, (kind) => kind),
+    problems: countBy(problemKinds, problemOccurrences, (kind) => kind),
     volumes: listedHomes(view).map((home) => withTemplateNames(view, localVolumeView(view, home))),
     domains: domainsOf(view, now),
     networks: view.count('network'),

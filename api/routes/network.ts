@@ -94,7 +94,7 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
 
   async create(deps, caller, given) {
     const reply = await createInCluster(deps, caller, given);
-    if (reply === undefined)
+    if (reply === 'node-local')
       throw new HttpError(400, 'the plugin creates node-local networks: set the scope to swarm');
     return reply;
   },
@@ -234,18 +234,18 @@ const engineDrivers: ReadonlySet<string> = new Set([
   'overlay',
 ]);
 
-/** Creates a swarm network. Returns undefined if its driver is a plugin that creates only node-local networks. */
+/** Creates a swarm network. Returns 'node-local' if its driver is a plugin that creates only node-local networks. */
 async function createInCluster(
   deps: Deps,
   caller: Caller,
   given: Parameters<ObjectActions['create']>[2],
-): Promise<RouteReply | undefined> {
+): Promise<RouteReply | 'node-local'> {
   const fields = fieldsByName(given.spec);
   await requireFreeName(deps, fields.get('name'), true);
   await checkConfiguration(deps, fields);
   const made = await deps.swarm.command('network.create', { ...given, ...caller });
   const { id, warning = '' } = made as { readonly id: string; readonly warning?: string };
-  return id === '' ? undefined : { status: 201, body: { Id: id, Warning: warning } };
+  return id === '' ? 'node-local' : { status: 201, body: { Id: id, Warning: warning } };
 }
 
 /**
@@ -262,13 +262,13 @@ async function createByPlugin(
   const { manager } = swarm.local();
   const spec = parseJson(body);
   const given = { spec, apiVersion: version };
-  let refusal: unknown;
+  let noLeaderError: unknown;
   try {
-    const reply = manager ? await createInCluster(deps, caller, given) : undefined;
-    if (reply !== undefined) return reply;
+    const reply = manager ? await createInCluster(deps, caller, given) : 'node-local';
+    if (reply !== 'node-local') return reply;
   } catch (error) {
     // A network for this node alone needs no leader.
-    if (isNoLeader(error)) refusal = error;
+    if (isNoLeader(error)) noLeaderError = error;
     else if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
   }
   const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
@@ -276,7 +276,7 @@ async function createByPlugin(
     return { status: 201, body: made };
   await removeEngineNetwork(engine, made.Id);
   if (!manager) throw fromWorker();
-  if (refusal !== undefined) throw refusal;
+  if (noLeaderError !== undefined) throw noLeaderError;
   if ((await managedPlugin(engine, driver)) === undefined)
     throw new Fault(
       'InvalidArgument',

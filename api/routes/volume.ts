@@ -42,11 +42,15 @@ const find = (view: View, word: string): ClusterVolume =>
 async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   // the engine's volumes do not need a leader
-  const view = await deps.swarm.read({ failFast: true }).catch(errorText);
-  if (typeof view !== 'string' && view.count('volume') === 0) return passThrough(deps, call);
+  const state = await deps.swarm.read({ failFast: true }).then(
+    (view) => ({ view }),
+    (error: unknown) => ({ error: errorText(error) }),
+  );
+  if ('view' in state && state.view.count('volume') === 0) return passThrough(deps, call);
   const found = (await deps.engine.forward(call.raw)) as { readonly Volumes?: readonly unknown[] };
-  if (typeof view === 'string')
-    return ok({ ...found, Warnings: [`cluster volumes are not listed: ${view}`] });
+  if ('error' in state)
+    return ok({ ...found, Warnings: [`cluster volumes are not listed: ${state.error}`] });
+  const { view } = state;
   const show = isFromCli(call) ? listedForCli : volumeView;
   const volumes = [...view.list('volume')].map((volume) => show(volume, view));
   return ok({ ...found, Volumes: [...(found.Volumes ?? []), ...volumes] });

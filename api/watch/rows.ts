@@ -36,6 +36,7 @@ export interface Whole {
   readonly services: readonly (PageService | null)[];
   readonly networks: readonly PageNetwork[];
   readonly cells: CellColumns;
+  /** The problems that need an operator's attention. `troubles` is their wire name. */
   readonly troubles: readonly ProblemRow[];
   /** The problems that are often intended. */
   readonly notices: readonly ProblemRow[];

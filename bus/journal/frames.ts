@@ -133,22 +133,18 @@ export class FrameWriter {
  * damage, a wrong key or another generation, and `Incompatible` for a file that a newer natswarm wrote.
  */
 export async function* readFrames(options: FileOptions): AsyncGenerator<Buffer, void> {
-  const handle = await open(options.file, 'r');
-  try {
-    const keys = await readHeader(handle, options);
-    if (keys === undefined) return;
-    let at = fileHeaderBytes;
-    for (let number = 0; ; number++) {
-      const payload = await readFrame(handle, keys, at, number);
-      if (payload === undefined) {
-        await requireNoLaterFrame(handle, keys, at, number, options.file);
-        return;
-      }
-      at += frameHeaderBytes + payload.length + tagBytes;
-      yield payload;
+  await using handle = await open(options.file, 'r');
+  const keys = await readHeader(handle, options);
+  if (keys === undefined) return;
+  let at = fileHeaderBytes;
+  for (let number = 0; ; number++) {
+    const payload = await readFrame(handle, keys, at, number);
+    if (payload === undefined) {
+      await requireNoLaterFrame(handle, keys, at, number, options.file);
+      return;
     }
-  } finally {
-    await handle.close();
+    at += frameHeaderBytes + payload.length + tagBytes;
+    yield payload;
   }
 }
 

@@ -110,10 +110,10 @@ export class BusConnection implements Bus {
   }
 
   #admit(message: Msg, handler: (message: BusMessage) => void, options: SubscribeOptions): void {
-    const admitted = options.admits?.(message.subject, sizeOf(message)) ?? true;
-    if (admitted === true) this.#deliver(message, handler, options);
-    else if (admitted !== false && subjects.isAllowedReply(message.subject, message.reply ?? ''))
-      message.respond(encodeBody({ ok: false, error: admitted }, 'json'));
+    const admission = options.admits?.(message.subject, sizeOf(message)) ?? 'accept';
+    if (admission === 'accept') this.#deliver(message, handler, options);
+    else if (admission !== 'drop' && subjects.isAllowedReply(message.subject, message.reply ?? ''))
+      message.respond(encodeBody({ ok: false, error: admission.refusal }, 'json'));
   }
 
   /** Decodes a message and calls the handler. It catches all errors, because the library would stop reading from the connection. */

@@ -45,10 +45,7 @@ export async function firstGreeting(
   over: Promise<unknown>,
 ): Promise<string | undefined> {
   const end = new AbortController();
-  let greeted = (_server: string): void => undefined;
-  const greeting = new Promise<string>((resolve) => {
-    greeted = resolve;
-  });
+  const { promise: greeting, resolve: greeted } = Promise.withResolvers<string>();
   const settled = Promise.race([greeting, over.then(() => undefined)]);
   const close = (): void => end.abort();
   settled.then(close, close);

@@ -19,10 +19,7 @@ export async function readBatch(
 ): Promise<readonly LogRecord[]> {
   const { direct } = await jetstreamManager(link.connection(), { checkAPI: false });
   const records: LogRecord[] = [];
-  let end = (_error?: Error): void => {};
-  const ended = new Promise<Error | undefined>((resolve) => {
-    end = resolve;
-  });
+  const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
   // the package does not end a batch whose connection is lost, and has one time limit for all of it
   const timer = setTimeout(
     () => end(new BusError('timeout', 'the state log is not responding')),

@@ -8,10 +8,10 @@ const memoryTypes: readonly number[] = [0x0102_1994, 0x8584_58f6];
 
 export const isInMemory = (dir: string): boolean => memoryTypes.includes(statfsSync(dir).type);
 
-/** Returns why a run directory is unsuitable for autolock, or ''. It must be in memory, as it holds nats-server's plaintext keys. */
-export const runDirProblem = (runDir: string): string =>
+/** Returns why a run directory is unsuitable for autolock, if it is. It must be in memory, as it holds nats-server's plaintext keys. */
+export const runDirProblem = (runDir: string): string | undefined =>
   isInMemory(runDir)
-    ? ''
+    ? undefined
     : `autolock keeps keys off the disk, but the run directory ${runDir} is on one; start the daemon with --run-dir on a tmpfs`;
 
 /** Applies the cluster's autolock setting to the node's keys on disk, and returns whether anything changed. */

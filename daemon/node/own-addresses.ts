@@ -96,7 +96,8 @@ export async function movedAddresses(
   const { advertiseNamed: named = '', advertisedBefore: earlier = [] } = before;
   if (advertisesOwn !== true) return undefined;
   const returnedIndex = earlier.findIndex((host) => isLocal(host, interfaces));
-  if (returnedIndex === -1 && isLocal(advertiseHost, interfaces)) return undefined;
+  const hasReturned = returnedIndex !== -1;
+  if (!hasReturned && isLocal(advertiseHost, interfaces)) return undefined;
   const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined => {
     try {
       const { host } = resolveAdvertise(specified, advertisePort, interfaces, subnets);
@@ -113,9 +114,10 @@ export async function movedAddresses(
       (subnets) => hostAt('', subnets),
       () => undefined,
     );
-  const host =
-    earlier[returnedIndex] ??
-    (names.length === 0 ? await onlyAddress() : names.flatMap((name) => hostAt(name) ?? [])[0]);
+  let host: string | undefined;
+  if (hasReturned) host = earlier[returnedIndex];
+  else if (names.length === 0) host = await onlyAddress();
+  else host = names.flatMap((name) => hostAt(name) ?? [])[0];
   if (host === undefined) return undefined;
   const port = listenAddr.slice(listenAddr.lastIndexOf(':') + 1);
   const listened = joinHostPort({ host: advertiseHost, port });
@@ -125,10 +127,9 @@ export async function movedAddresses(
     advertisePort,
     advertisesOwn,
     ...(named !== '' && { advertiseNamed: named }),
-    advertisedBefore:
-      returnedIndex === -1
-        ? [...earlier, advertiseHost].slice(-previousAddressesMax)
-        : earlier.slice(0, returnedIndex),
+    advertisedBefore: hasReturned
+      ? earlier.slice(0, returnedIndex)
+      : [...earlier, advertiseHost].slice(-previousAddressesMax),
     ...(dataAddr !== undefined && { dataAddr }),
   };
 }

@@ -27,16 +27,23 @@ export const requestText = (start: string, headers: object): string =>
 export const malformedRequest = (host: string, from?: string): string =>
   requestText('OPTIONS *', proxyHeaders(host, from));
 
-/** Sends a request and returns the response's first bytes: '' if the peer closes, undefined if it is silent until the scope aborts. */
+/** The first bytes of a response, or why there are none: the peer closed the connection, or was silent until the scope aborted. */
+export type RawResponse = 'closed' | 'silent' | { readonly head: string };
+
+/** Reports whether the peer responded, and its response begins with `prefix`. */
+export const beginsWith = (response: RawResponse, prefix: string): boolean =>
+  typeof response === 'object' && response.head.startsWith(prefix);
+
+/** Sends a request, waits for the first bytes of the response, and closes the connection. */
 export function responseTo(
   socket: Duplex,
   request: string,
   scope: AbortSignal,
-): Promise<string | undefined> {
-  return new Promise<string | undefined>((resolve) => {
-    scope.addEventListener('abort', () => resolve(undefined));
-    socket.on('data', (data: Buffer) => resolve(data.toString('latin1')));
-    socket.on('close', () => resolve('')).write(request, 'latin1');
+): Promise<RawResponse> {
+  return new Promise<RawResponse>((resolve) => {
+    scope.addEventListener('abort', () => resolve('silent'));
+    socket.on('data', (data: Buffer) => resolve({ head: data.toString('latin1') }));
+    socket.on('close', () => resolve('closed')).write(request, 'latin1');
   }).finally(() => socket.destroy());
 }
 

@@ -21,7 +21,10 @@ export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
 async function isHostAlive(dial: Dial, { host, port }: HostPort): Promise<boolean> {
   const respondsAt = (to: HostPort, ms: number): Promise<boolean> =>
     dial(to, ms).then(
-      (socket) => Boolean(socket.destroy()),
+      (socket) => {
+        socket.destroy();
+        return true;
+      },
       (error: unknown) => !/^E(TIMEDOUT|HOSTUNREACH|NETUNREACH)$/.test(reasonOf(error)),
     );
   return (

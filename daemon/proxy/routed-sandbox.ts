@@ -76,7 +76,9 @@ export class RoutedSandbox implements RoutedTask {
       const socket = await connectToTask(this.#engineSocket, this.#task.id, port, signal).catch(
         () => undefined,
       );
-      return socket?.destroy() ? [{ address: '*', port }] : [];
+      if (socket === undefined) return [];
+      socket.destroy();
+      return [{ address: '*', port }];
     });
     return (await Promise.all(tries)).flat();
   }

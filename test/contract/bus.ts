@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Bus, BusMessage } from '../../bus/ports.ts';
+import type { AdmissionResult, Bus, BusMessage } from '../../bus/ports.ts';
 import { limits } from '../../domain/common/limits.ts';
 
 /** One bus for a whole suite, and the means to trouble it. */
@@ -112,9 +112,9 @@ export function busContract(name: string, create: () => Promise<BusHarness>): vo
     test('what is not admitted is not heard', async () => {
       const heard: unknown[] = [];
       const asked: string[] = [];
-      const admits = (subject: string, bytes: number): boolean => {
+      const admits = (subject: string, bytes: number): AdmissionResult => {
         expect(bytes).toBeGreaterThan(100);
-        return asked.push(subject) > 1;
+        return asked.push(subject) > 1 ? 'accept' : 'drop';
       };
       const hear = ({ body }: BusMessage) => heard.push(body);
       const stop = two.subscribe('natswarm.test.admit.*', hear, { admits });

@@ -78,12 +78,12 @@ describeIf.each(Object.keys(keyKinds) as KeyKind[])('cfssl with a root of %s', (
     const newRoot = caTools(nowMs).newRoot();
     const question = { kind: 'cross-sign', rootPem: root.certPem, urls: [url], newRoot } as const;
     const crossed = await queryExternalCa(connect, question, nowMs);
-    if (typeof crossed !== 'string') throw new Error('not signed');
+    if (typeof crossed !== 'object') throw new Error('not signed');
     const chain = new Authority({
       clusterId,
       rootCertPem: newRoot.certPem,
       rootKeyPem: newRoot.keyPem,
-      intermediatePem: crossed,
+      intermediatePem: crossed.certPem,
     }).signNode({
       nodeId: 'n1',
       role: 'worker',

@@ -57,7 +57,8 @@ export class MemoryHub {
         if (!this.#subscriptions.has(target) || target.owner.connections !== epochs[i]) return;
         if (!target.owner.isConnected()) return;
         if (!from.isConnected() && message.reply !== undefined) return;
-        if (target.admits?.(message.subject, bytes) !== false) target.handler({ ...message, body });
+        if (target.admits?.(message.subject, bytes) !== 'drop')
+          target.handler({ ...message, body });
       });
     });
     return targets.length;

@@ -13,8 +13,8 @@ export type ExternalCaRequest =
       readonly newRoot: RootMaterial;
     };
 
-/** Whether an external CA responds, or the certificate that it issued. */
-export type ExternalCaResponse = boolean | string | undefined;
+/** The result of a request: an external CA is reachable, one has issued the cross-signed certificate, or all have failed. */
+export type ExternalCaResponse = 'reachable' | { readonly certPem: string } | 'failed';
 
 /** Returns tools whose `newRoot` always returns the same root. Both runs must use it, because an external CA signs the first run's. */
 function withOneRoot(tools: LocalCaTools): LocalCaTools {
@@ -74,10 +74,10 @@ export class ExternalCaCalls {
     return {
       ...this.#tools,
       externalResponds: (rootPem, urls) =>
-        this.#responses.get(keyOf({ kind: 'reachable', rootPem, urls })) === true,
+        this.#responses.get(keyOf({ kind: 'reachable', rootPem, urls })) === 'reachable',
       externalCrossSign: (rootPem, urls, newRoot) => {
         const response = this.#responses.get(keyOf({ kind: 'cross-sign', rootPem, urls, newRoot }));
-        return typeof response === 'string' ? response : undefined;
+        return typeof response === 'object' ? response.certPem : undefined;
       },
     };
   }

@@ -184,10 +184,10 @@ test('questions of decisions', async () => {
   const report = (url: string): unknown => failed.push(url);
   const ask = (urls: readonly string[]) =>
     queryExternalCa(connect, { kind: 'reachable', rootPem: root.certPem, urls }, now, report);
-  expect(await ask(['away', 'there'])).toBe(true);
-  expect(await ask(['away'])).toBe(false);
-  expect(await ask([])).toBe(false);
+  expect(await ask(['away', 'there'])).toBe('reachable');
+  expect(await ask(['away'])).toBe('failed');
+  expect(await ask([])).toBe('failed');
   expect(failed).toEqual(['away', 'away']);
   const question = { kind: 'cross-sign', rootPem: root.certPem, newRoot: fresh } as const;
-  expect(await queryExternalCa(connect, { ...question, urls: ['there'] }, now)).toBeUndefined();
+  expect(await queryExternalCa(connect, { ...question, urls: ['there'] }, now)).toBe('failed');
 });

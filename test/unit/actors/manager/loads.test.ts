@@ -13,7 +13,7 @@ test('what is no load, and what comes too often, is not heard', () => {
     subscribe: (_: string, handler: (message: BusMessage) => void, options: SubscribeOptions) => {
       say = (node, body) => {
         const subject = `natswarm.v1.agent.${node}.load`;
-        if (options.admits?.(subject, 100) === true) handler({ subject, body });
+        if (options.admits?.(subject, 100) === 'accept') handler({ subject, body });
       };
       return () => heard.push('ended');
     },

@@ -16,7 +16,7 @@ function send(ratePerS: number, seconds: number, open = 0) {
   let refused = 0;
   for (let n = 0; n < ratePerS * seconds && cutOff.length === 0; n++) {
     now = (n / ratePerS) * 1_000;
-    if (bounds.admit('c', 100) !== true) refused += 1;
+    if (bounds.admit('c', 100) !== 'accept') refused += 1;
   }
   return { refused, cutOff, atMs: now, bounds };
 }
@@ -42,10 +42,12 @@ test('one that is a little over is refused, with the reason', () => {
   expect(refused).toBeGreaterThan(0);
   expect(cutOff).toEqual([]);
   expect(bounds.admit('c', limits.clientBytesBurst + 1)).toMatchObject({
-    code: 'ResourceExhausted',
-    message: expect.stringContaining(`more than ${perS} messages`),
+    refusal: {
+      code: 'ResourceExhausted',
+      message: expect.stringContaining(`more than ${perS} messages`),
+    },
   });
-  expect(bounds.admit('other', 100)).toBe(true);
+  expect(bounds.admit('other', 100)).toBe('accept');
 });
 
 test('one that goes on far over its bound is cut off within seconds, once', () => {
@@ -53,8 +55,8 @@ test('one that goes on far over its bound is cut off within seconds, once', () =
   expect(cutOff).toEqual(['c']);
   expect(refused).toBeGreaterThan(clientRefusalsBurst);
   expect(atMs).toBeLessThan(5_000);
-  expect(bounds.admit('c', 1)).toBe(false);
+  expect(bounds.admit('c', 1)).toBe('drop');
   expect(cutOff).toEqual(['c']);
   bounds.forget('c');
-  expect(bounds.admit('c', 1)).toBe(true);
+  expect(bounds.admit('c', 1)).toBe('accept');
 });

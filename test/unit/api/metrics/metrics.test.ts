@@ -102,7 +102,7 @@ test('dispatched jobs appear in no label, and queued or failed ones raise no met
   const state = countState(world.store, world.now);
   expect(state.volumes).toMatchObject([{ Copies: [{ Users: ['render'] }] }]);
   expect(state).toMatchObject({ shortServices: 0, tasks: { pending: 0, running: 2, failed: 1 } });
-  expect(Object.entries(state.troubles).filter(([, count]) => count > 0)).toEqual([]);
+  expect(Object.entries(state.problems).filter(([, count]) => count > 0)).toEqual([]);
 });
 
 test('a node has usage series only for the services that it has measured', async () => {

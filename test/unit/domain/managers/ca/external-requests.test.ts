@@ -27,8 +27,8 @@ test('first the questions, then the decision on the answers, about one and the s
   expect(answers).toEqual({ kind: 'reachable', ...where });
   expect(crossSign).toMatchObject({ kind: 'cross-sign', ...where });
   if (answers === undefined || crossSign?.kind !== 'cross-sign') throw new Error('not asked');
-  inquiry.setResponse(answers, true);
-  inquiry.setResponse(crossSign, 'CROSSED');
+  inquiry.setResponse(answers, 'reachable');
+  inquiry.setResponse(crossSign, { certPem: 'CROSSED' });
   for (const now of [wall, wall + 1])
     expect(decide(external, request, { ca: inquiry.replayingTools(), now }).rootRotation).toEqual({
       ...crossSign.newRoot,
@@ -44,7 +44,7 @@ test('what has no answer is a no', () => {
     'corresponding to the current CA certificate',
   );
   const [answers] = inquiry.requests;
-  if (answers !== undefined) inquiry.setResponse(answers, true);
+  if (answers !== undefined) inquiry.setResponse(answers, 'reachable');
   expect(faultOf(() => decide(external, request, { ca: inquiry.replayingTools() }))).toBe(
     'Internal: unable to generate a cross-signed certificate for root rotation',
   );

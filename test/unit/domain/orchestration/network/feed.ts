@@ -192,7 +192,7 @@ export class FedNode {
         this.bytes += bytes;
         this.messages += 1;
         this.largest = Math.max(this.largest, bytes);
-        return false;
+        return 'drop';
       },
     });
     this.begin(

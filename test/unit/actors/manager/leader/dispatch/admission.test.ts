@@ -37,7 +37,7 @@ describe('the admission of agents’ messages', () => {
     const send = (nodeId: string, count: number): number => {
       let read = 0;
       for (let i = 0; i < count; i++)
-        if (heartbeat(`natswarm.v1.agent.${nodeId}.beat`, 100)) read += 1;
+        if (heartbeat(`natswarm.v1.agent.${nodeId}.beat`, 100) === 'accept') read += 1;
       return read;
     };
     return { clock, world, barred, admission, send };
@@ -59,8 +59,9 @@ describe('the admission of agents’ messages', () => {
     const { admission, send } = build();
     const hello = admission.intake('hello').admits!;
     const hellos = limits.nodeMessagesBurst / limits.nodeHelloMessages;
-    for (let i = 0; i < hellos; i++) expect(hello('natswarm.v1.agent.n1.hello', 100)).toBe(true);
-    expect(hello('natswarm.v1.agent.n1.hello', 100)).toBe(false);
+    for (let i = 0; i < hellos; i++)
+      expect(hello('natswarm.v1.agent.n1.hello', 100)).toBe('accept');
+    expect(hello('natswarm.v1.agent.n1.hello', 100)).toBe('drop');
     expect(send('n1', 1)).toBe(0);
   });
 
