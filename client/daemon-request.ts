@@ -111,7 +111,7 @@ const sendUntil = (
       const cause = known[error.code ?? ''] ?? errorText(error);
       if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
         throw new TunnelLost(unreachable(host, cause).message);
-      const isImplicitHost = host.isGuess === true || host.from === localHost.from;
+      const isImplicitHost = host.dockerContext === 'guessed' || host.from === localHost.from;
       const advice = isImplicitHost ? contextAdvice() : undefined;
       throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);
     },
@@ -266,11 +266,11 @@ export function withVersionCheck(host: DaemonHost): DaemonHost {
  */
 export async function findHostOfAnyVersion(flag: string | undefined): Promise<DaemonHost> {
   const host = await withTunnel(await withFailover(hostFrom(flag)));
-  const isDockers = host.from === 'DOCKER_HOST' || host.isGuess !== undefined;
+  const isDockers = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
   if (!isDockers || isRemoteDaemon(host.url)) return host;
   const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
-  if (host.isGuess === true) return localHost;
+  if (host.dockerContext === 'guessed') return localHost;
   throw new Error(
     `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
   );

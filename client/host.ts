@@ -17,8 +17,8 @@ export interface DaemonHost {
   readonly url: string;
   /** Where the address comes from, for messages. */
   readonly from: string;
-  /** Set only for a Docker context. If true, the address may be a plain local engine, in which case the default socket is used. */
-  readonly isGuess?: boolean;
+  /** Set only for a Docker context. A `guessed` address may be a plain local engine, in which case the default socket is used. */
+  readonly dockerContext?: 'guessed' | 'definite';
   /** Set for a Docker Engine. Requests then carry an API version, because an engine otherwise responds in its newest format. */
   readonly isEngine?: true;
   readonly tls?: Tls;
@@ -138,7 +138,12 @@ function contextHost(env: Env): DaemonHost | undefined {
   const tlsDir = join(dir, 'contexts', 'tls', id, 'docker');
   const tls = existsSync(tlsDir) || isUnchecked ? { tls: { dir: tlsDir, isUnchecked } } : {};
   const isGuess = url.startsWith('unix:') && !env['DOCKER_CONTEXT'];
-  return { url, from: `docker’s context "${name}"`, isGuess, ...tls };
+  return {
+    url,
+    from: `docker’s context "${name}"`,
+    dockerContext: isGuess ? 'guessed' : 'definite',
+    ...tls,
+  };
 }
 
 /** Connects to the daemon, for `createConnection` of Node's requests. Throws for an address of another kind. */

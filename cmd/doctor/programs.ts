@@ -16,6 +16,12 @@ export const restic: Requirement = {
   todo: 'run "natswarm node upgrade --reinstall" or deploy/install, or install restic 0.19.1 or newer as /usr/local/lib/natswarm/bin/restic',
 };
 
+/** What a program printed, or that it is not installed, or that the attempt to run it proves nothing. */
+export type ProgramResult = { readonly output: string } | 'missing' | 'inconclusive';
+
+const versionOf = (result: ProgramResult): string | undefined =>
+  typeof result === 'object' ? versionIn(result.output) : undefined;
+
 /**
  * Checks the versions of the programs that natswarm needs.
  * @param engine The engine's version, or undefined if the daemon does not respond.
@@ -28,18 +34,24 @@ export async function programFindings(
   isWorker: boolean,
 ): Promise<readonly Finding[]> {
   const of = requirements;
-  const outputOf = (...command: [string, ...string[]]): Promise<string | undefined> =>
-    run(command).catch((error: unknown) => (isInconclusive(error) ? '' : undefined));
-  const server = natsServerFinding(await outputOf(natsServer, '--version'));
+  const resultOf = (...command: [string, ...string[]]): Promise<ProgramResult> =>
+    run(command).then(
+      (output) => ({ output }),
+      (error: unknown) => (isInconclusive(error) ? 'inconclusive' : 'missing'),
+    );
+  const server = natsServerFinding(await resultOf(natsServer, '--version'));
   return [
-    programFinding(of.node, process.version),
-    programFinding(of.engine, engine ?? (await outputOf('dockerd', '--version'))),
+    programFinding(of.node, { output: process.version }),
+    programFinding(
+      of.engine,
+      engine === undefined ? await resultOf('dockerd', '--version') : { output: engine },
+    ),
     server.verdict === 'bad' && isWorker ? { ...server, verdict: 'warning' } : server,
-    programFinding(of.nftables, await outputOf('nft', '--version')),
-    programFinding(of.iproute2, await outputOf('ip', '-V')),
-    programFinding(of.conntrack, await outputOf('conntrack', '--version')),
-    resticFinding(await outputOf(bundledProgram('restic'), 'version')),
-    rsyncFinding(await outputOf('rsync', '--version')),
+    programFinding(of.nftables, await resultOf('nft', '--version')),
+    programFinding(of.iproute2, await resultOf('ip', '-V')),
+    programFinding(of.conntrack, await resultOf('conntrack', '--version')),
+    resticFinding(await resultOf(bundledProgram('restic'), 'version')),
+    rsyncFinding(await resultOf('rsync', '--version')),
   ];
 }
 
@@ -50,9 +62,9 @@ const keepToDo =
   'keep it, because an older version may not read its store; upgrade natswarm when a release has tested it';
 
 /** Rates the nats-server version. An untested version works, so it is only a warning, and the advice is never to downgrade. */
-export function natsServerFinding(output: string | undefined): Finding {
-  const finding = programFinding(requirements.natsServer, output);
-  const version = versionIn(output ?? '') ?? '';
+export function natsServerFinding(result: ProgramResult): Finding {
+  const finding = programFinding(requirements.natsServer, result);
+  const version = versionOf(result) ?? '';
   if (finding.verdict !== 'ok' || version === newestTested) return finding;
   if (testedServers.includes(version))
     return {
@@ -68,33 +80,33 @@ export function natsServerFinding(output: string | undefined): Finding {
 }
 
 /** Rates the restic version, at worst with a warning: only volume backups need restic, and older versions work. */
-export function resticFinding(output: string | undefined): Finding {
-  const finding = programFinding(restic, output);
+export function resticFinding(result: ProgramResult): Finding {
+  const finding = programFinding(restic, result);
   if (finding.verdict !== 'bad') return finding;
   const said =
-    output === undefined
+    result === 'missing'
       ? 'not found; "natswarm volume backup", "restore" and "snapshots" need it'
-      : `${versionIn(output)}; volume backups work, but ${restic.oldest} or newer is recommended`;
+      : `${versionOf(result)}; volume backups work, but ${restic.oldest} or newer is recommended`;
   return { ...finding, verdict: 'warning', said };
 }
 
 /** Checks that rsync is installed. Its absence is only a warning, because only volume moves need it. */
-export function rsyncFinding(output: string | undefined): Finding {
+export function rsyncFinding(result: ProgramResult): Finding {
   const check = { id: 'program-rsync', of: 'rsync' };
-  if (output !== undefined)
-    return { ...check, verdict: 'ok', said: versionIn(output) ?? 'installed' };
+  if (result !== 'missing')
+    return { ...check, verdict: 'ok', said: versionOf(result) ?? 'installed' };
   const said = 'not found; "natswarm volume move" needs it on both nodes';
   return { ...check, verdict: 'warning', said, todo: 'install rsync' };
 }
 
-/** Compares a program's version with the oldest supported one. `output` is what the program printed, or undefined if it did not run. */
+/** Compares a program's version with the oldest supported one. */
 export function programFinding(
   { id, name, oldest, todo }: Requirement,
-  output: string | undefined,
+  result: ProgramResult,
 ): Finding {
   const check = { id: `program-${id}`, of: name };
-  if (output === undefined) return { ...check, verdict: 'bad', said: 'not found', todo };
-  const version = versionIn(output);
+  if (result === 'missing') return { ...check, verdict: 'bad', said: 'not found', todo };
+  const version = versionOf(result);
   if (version === undefined)
     return { ...check, verdict: 'unknown', said: 'it does not report its version' };
   const wanted = `${version}; ${oldest} or newer is needed`;

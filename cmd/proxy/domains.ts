@@ -42,7 +42,8 @@ export function settledDomains(
     const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
     if (!routes.some((route) => route.Error && !isAwaited(route))) errorFreeAt = now;
     if (now - errorFreeAt >= waitMs.error) return domains;
-    if (errorFreeAt < now) return undefined;
+    const hasError = errorFreeAt < now;
+    if (hasError) return undefined;
     if (waiting === undefined && pending.length === 0) return domains;
     const line = waiting
       ? `Waiting: ${waiting.Waiting ?? waiting.Error}`

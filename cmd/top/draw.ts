@@ -101,10 +101,10 @@ function usageNote({ usage, connection }: Snapshot): readonly Line[] {
 }
 
 /** Renders two lines for each problem, as many as fit into `maxLines`. */
-function problemLines({ troubles, at }: State, maxLines: number): readonly Line[] {
+function problemLines({ troubles: problems, at }: State, maxLines: number): readonly Line[] {
   const fitting = Math.floor(maxLines / 2);
   const shown =
-    troubles.length <= fitting ? troubles : troubles.slice(0, Math.floor((maxLines - 1) / 2));
+    problems.length <= fitting ? problems : problems.slice(0, Math.floor((maxLines - 1) / 2));
   const lines = shown.flatMap(({ title, what, since, why }): Line[] => {
     const age = since === undefined ? '' : `${gap}${duration(at - since)}`;
     return [
@@ -112,7 +112,7 @@ function problemLines({ troubles, at }: State, maxLines: number): readonly Line[
       { text: clean(`  ${why}`) },
     ];
   });
-  const left = troubles.length - shown.length;
+  const left = problems.length - shown.length;
   return left === 0 || maxLines < 1
     ? lines
     : [...lines, { text: `  … ${left} more`, colour: 'dim' }];

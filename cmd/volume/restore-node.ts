@@ -128,8 +128,13 @@ async function snapshotsOf(
     });
   const isAbandoned = Copies.some(({ State }) => State === 'abandoned');
   const snapshots = restorable(
-    listed.map((one) => ({ ...one, method: one.Method, history: `${one.Current}`, run: one.Run })),
-    `${!isAbandoned}`,
+    listed.map((one) => ({
+      ...one,
+      method: one.Method,
+      history: one.Current ? 'current' : 'earlier',
+      run: one.Run,
+    })),
+    isAbandoned ? 'earlier' : 'current',
   );
   if (snapshots.length > 0) return snapshots;
   throw new Error(

@@ -83,36 +83,41 @@ export function withFiles(
   return { ...service, ...Object.fromEntries(filled) };
 }
 
+/** A mount's files, or why they cannot be sent. */
+export type FilesToSend =
+  { readonly files: readonly ProjectFile[] } | { readonly obstacle: string };
+
 /**
- * Returns the files below a mount's source, without metadata files, or a string with the reason why they cannot be sent.
+ * Returns the files below a mount's source, without metadata files, or the reason why they cannot be sent.
  * @param skipped The directories that are mounted in another way.
  */
 export function filesOf(
   mount: ComposeMount,
   projectDir: string,
   skipped: readonly string[],
-): readonly ProjectFile[] | string {
+): FilesToSend {
   const root = pathOfMount(mount);
   const files: ProjectFile[] = [];
   const open = [root];
   for (const path of open) {
-    if (open.length > sentMax.files * 2) return `it has more than ${sentMax.files} files`;
+    if (open.length > sentMax.files * 2)
+      return { obstacle: `it has more than ${sentMax.files} files` };
     const stats = statSync(path, { throwIfNoEntry: false });
     const shown = path === root ? 'it' : relative(root, path);
-    if (stats === undefined) return `${shown} does not exist`;
+    if (stats === undefined) return { obstacle: `${shown} does not exist` };
     if (path !== root && !isWithin(realPath(path), realPath(projectDir)))
-      return `${shown} leads out of the project`;
+      return { obstacle: `${shown} leads out of the project` };
     if (stats.isDirectory())
       open.push(
         ...readdirSync(path)
           .map((name) => join(path, name))
           .filter((one) => !skipped.includes(one) && !isMetadataFile(one, existsSync)),
       );
-    else if (!stats.isFile()) return `${shown} is a socket or a device`;
+    else if (!stats.isFile()) return { obstacle: `${shown} is a socket or a device` };
     else if (stats.size > fileBytesMax)
-      return `${shown} is larger than ${fileBytesMax / 1_024} KiB`;
+      return { obstacle: `${shown} is larger than ${fileBytesMax / 1_024} KiB` };
     else
       files.push({ path, stats, target: join(mount.target ?? '', escaped(relative(root, path))) });
   }
-  return files;
+  return { files };
 }

@@ -14,6 +14,7 @@ import { keepsProjectDir, type PinTarget } from './pin.ts';
 import {
   type Contents,
   filesOf,
+  type FilesToSend,
   isBound,
   type ProjectFile,
   sentMax,
@@ -246,15 +247,15 @@ class Conversion {
       if (dir !== undefined && !isEverywhere(service) && !(isFile && mount.read_only))
         return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
       const found = this.#filesOf(mount, isFile);
-      if (typeof found === 'string') {
+      if ('obstacle' in found) {
         if (this.#target.isRemote && deployedForm !== undefined)
           throw new Error(
-            `nothing was deployed, because ./${path} can no longer be sent to ${name}: ${found}`,
+            `nothing was deployed, because ./${path} can no longer be sent to ${name}: ${found.obstacle}`,
           );
-        this.#obstacles.set(pathOfMount(mount), found);
+        this.#obstacles.set(pathOfMount(mount), found.obstacle);
         return [mount];
       }
-      files.push(...found);
+      files.push(...found.files);
       if (!mount.read_only)
         this.#target.warn(
           `${name}: ./${path} is sent with the release, and is read-only in the container`,
@@ -317,23 +318,28 @@ class Conversion {
     );
   }
 
-  /** Returns the files to send for a mount, or a string with the reason why they cannot be sent. */
-  #filesOf(mount: ComposeMount, isFile: boolean): readonly ProjectFile[] | string {
+  /** Returns the files to send for a mount, or the reason why they cannot be sent. */
+  #filesOf(mount: ComposeMount, isFile: boolean): FilesToSend {
     const { projectDir } = this.#target;
     if (!mount.read_only && !isFile)
-      return 'use a named volume, or mount it read-only to send its files';
+      return { obstacle: 'use a named volume, or mount it read-only to send its files' };
     const found = filesOf(
       mount,
       projectDir,
       this.#written.map((dir) => join(projectDir, dir)),
     );
-    if (typeof found === 'string') return `${found}. Copy it into the image, or use a volume`;
-    if (!mount.read_only && found[0]?.stats.size === 0)
-      return 'it is empty, so the service is meant to write it. Mount a directory instead';
-    for (const { path, stats } of found) this.#sent.set(path, stats.size);
+    if ('obstacle' in found)
+      return { obstacle: `${found.obstacle}. Copy it into the image, or use a volume` };
+    if (!mount.read_only && found.files[0]?.stats.size === 0)
+      return {
+        obstacle: 'it is empty, so the service is meant to write it. Mount a directory instead',
+      };
+    for (const { path, stats } of found.files) this.#sent.set(path, stats.size);
     const bytes = [...this.#sent.values()].reduce((sum, size) => sum + size, 0);
     return this.#sent.size > sentMax.files || bytes > sentMax.bytes
-      ? `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`
+      ? {
+          obstacle: `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`,
+        }
       : found;
   }
 

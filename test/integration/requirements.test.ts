@@ -50,20 +50,32 @@ test('the manual, the installer and natswarm itself want the same versions', () 
 });
 
 test('doctor advises the newest tested nats-server, and never a downgrade', () => {
-  expect(natsServerFinding('v2.15.4')).toMatchObject({ verdict: 'ok' });
-  expect(natsServerFinding('v2.15.1').said).toContain('2.15.4');
-  expect(natsServerFinding('v2.15.2').todo).toContain('2.15.4');
-  expect(natsServerFinding('v2.16.0').todo).not.toContain('2.15');
+  expect(natsServerFinding({ output: 'v2.15.4' })).toMatchObject({ verdict: 'ok' });
+  expect(natsServerFinding({ output: 'v2.15.1' }).said).toContain('2.15.4');
+  expect(natsServerFinding({ output: 'v2.15.2' }).todo).toContain('2.15.4');
+  expect(natsServerFinding({ output: 'v2.16.0' }).todo).not.toContain('2.15');
 });
 
 test.each([
-  [natsServerFinding(`v${requirements.natsServer.oldest}`), 'ok', requirements.natsServer.oldest],
-  [natsServerFinding('nats-server: v2.15.2'), 'warning', 'fast elections are disabled'],
-  [resticFinding('restic 0.19.1 compiled with go1.26.4 on linux/amd64'), 'ok', '0.19.1'],
-  [resticFinding('restic 0.14.0 compiled with go1.19.8 on linux/amd64'), 'warning', '0.14.0'],
-  [resticFinding(undefined), 'warning', 'volume backup'],
-  [rsyncFinding('rsync  version 3.2.7  protocol version 32'), 'ok', '3.2.7'],
-  [rsyncFinding(undefined), 'warning', 'volume move'],
+  [
+    natsServerFinding({ output: `v${requirements.natsServer.oldest}` }),
+    'ok',
+    requirements.natsServer.oldest,
+  ],
+  [natsServerFinding({ output: 'nats-server: v2.15.2' }), 'warning', 'fast elections are disabled'],
+  [
+    resticFinding({ output: 'restic 0.19.1 compiled with go1.26.4 on linux/amd64' }),
+    'ok',
+    '0.19.1',
+  ],
+  [
+    resticFinding({ output: 'restic 0.14.0 compiled with go1.19.8 on linux/amd64' }),
+    'warning',
+    '0.14.0',
+  ],
+  [resticFinding('missing'), 'warning', 'volume backup'],
+  [rsyncFinding({ output: 'rsync  version 3.2.7  protocol version 32' }), 'ok', '3.2.7'],
+  [rsyncFinding('missing'), 'warning', 'volume move'],
 ])(
   'a missing or old restic or rsync, or an untested nats-server is only a warning, with a remedy: %#',
   (finding, verdict, text) => {

@@ -164,7 +164,11 @@ async function leave(
 ): Promise<void> {
   const { sendRequest } = new Client(old);
   for (const line of await attachedContainers(sendRequest)) progress(line);
-  const isLast = Swarm.ControlAvailable && !(await stepDown(old, Swarm.NodeID, isForced));
+  let isLast = false;
+  if (Swarm.ControlAvailable) {
+    const outcome = await stepDown(old, Swarm.NodeID, isForced);
+    isLast = outcome === 'last-manager';
+  }
   progress(`${Name} leaves the old swarm: its containers stop`);
   await withProgress(
     'stopping containers',
@@ -230,14 +234,18 @@ async function requireLast(sendRequest: SendRequest, id: string): Promise<void> 
   );
 }
 
-/** Demotes this manager, so that the others keep their quorum when it leaves. Returns false without demoting if it is the last one. */
-async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise<boolean> {
+/** Demotes this manager, so that the others keep their quorum when it leaves. The last manager is not demoted. */
+async function stepDown(
+  old: DaemonHost,
+  id: string,
+  isForced: boolean,
+): Promise<'demoted' | 'last-manager'> {
   const { sendRequest } = new Client(old);
   const nodes = await sendRequest<ApiNode[]>('GET', '/nodes');
   const self = nodes.find((node) => node.ID === id);
   if (!othersOf(nodes, id).some(({ Spec }) => Spec.Role === 'manager')) {
     if (!isForced) await requireLast(sendRequest, id);
-    return false;
+    return 'last-manager';
   }
   if (self !== undefined && self.Spec.Role !== 'worker')
     await sendRequest('POST', `/nodes/${id}/update?version=${self.Version.Index}`, {
@@ -252,7 +260,7 @@ async function stepDown(old: DaemonHost, id: string, isForced: boolean): Promise
     },
     120,
   );
-  return true;
+  return 'demoted';
 }
 
 /** Enables and starts the daemon's units. They may be disabled or failed, because it cannot run while the engine has its own swarm. */

@@ -60,8 +60,8 @@ export async function upgradeScope(
   const skipped: Skipped[] = [];
   for (const node of nodes.filter((one) => runsOldVersion(one) && !planned.includes(one))) {
     const found = await examine(node, selection, manager);
-    if (typeof found === 'string') skipped.push({ node, reason: found });
-    else others.push([found, node]);
+    if ('skipReason' in found) skipped.push({ node, reason: found.skipReason });
+    else others.push([found.server, node]);
   }
   if (!isAll && others.length > 0) throw new Error(selectionRefusal(others.map(([, one]) => one)));
   const reached = [...required, ...others];
@@ -78,7 +78,7 @@ async function examine(
   node: Member,
   { names, trust }: Selection,
   manager: SendRequest,
-): Promise<Server | string> {
+): Promise<{ readonly server: Server } | { readonly skipReason: string }> {
   const isAll = names.length === 0;
   const later = `run "natswarm node upgrade ${shellWord(nameOfMember(node))}"`;
   const down = `it is down; when its server is up, ${later}`;
@@ -86,19 +86,19 @@ async function examine(
   try {
     step = { node, address: addressOf(node) };
   } catch (error) {
-    return errorText(error);
+    return { skipReason: errorText(error) };
   }
   // A node that the managers refuse is down too, but its server responds.
-  if (isDown(node) && !isAll) return down;
+  if (isDown(node) && !isAll) return { skipReason: down };
   try {
     const server = await reach(step, { manager, trust });
     const obstacle = obstacleOn(server);
-    return obstacle === undefined ? server : printable(obstacle);
+    return obstacle === undefined ? { server } : { skipReason: printable(obstacle) };
   } catch (error) {
     // The node works, so the cause is probably a login that the user can repair.
     if (isAll && !isDown(node))
       throw new Error(`${userMessage(error)}\n${unchanged}`, { cause: error });
     const cause = printable(userMessage(error).replaceAll('\n', ' '));
-    return isDown(node) ? `${down} (${cause})` : `${cause}; then ${later}`;
+    return { skipReason: isDown(node) ? `${down} (${cause})` : `${cause}; then ${later}` };
   }
 }

@@ -11,7 +11,7 @@ import { runProcess } from '../../lib/process.ts';
 import type { ServiceMachine } from './take-socket.ts';
 
 /** Timeouts, ms. They are long enough for an engine with many containers. */
-const limitsMs = { systemctl: 180_000, answer: 60_000 } as const;
+const limitsMs = { systemctl: 180_000, response: 60_000 } as const;
 
 /** Removes a file, and its drop-in directory if that is then empty. */
 export function removeFile(path: string): void {
@@ -43,7 +43,7 @@ async function validateEngine(configPath: string): Promise<void> {
   const isEngine = basename(running[0] ?? '') === 'dockerd';
   const command = isEngine ? running : ['dockerd', `--config-file=${configPath}`];
   // If dockerd cannot be run or does not finish, nothing is known against the file.
-  const exit = await runProcess([...command, '--validate'], { timeoutMs: limitsMs.answer }).catch(
+  const exit = await runProcess([...command, '--validate'], { timeoutMs: limitsMs.response }).catch(
     () => undefined,
   );
   if (exit?.code) throw new Error(exit.stderr);
@@ -82,9 +82,9 @@ export const thisMachine = (isAgreed: boolean): ServiceMachine => ({
   commandOf: (pid) => argumentsOf(pid).join(' '),
   validateEngine,
   get<T>(socket: string, path: string) {
-    const client = new Client(engineHost(socket), timeoutSignal(limitsMs.answer));
+    const client = new Client(engineHost(socket), timeoutSignal(limitsMs.response));
     return retry(() => client.get<T>(path), {
-      limitMs: limitsMs.answer,
+      limitMs: limitsMs.response,
       isRetryable: anyError,
     }).catch((cause: unknown) => {
       throw new Error(

@@ -29,7 +29,7 @@ export async function membersUp(client: Client, volume: LocalVolume): Promise<re
   const users = usersOf([volume]);
   const own = (await peersOf(client, [volume])).filter((name) => users.has(name));
   const awaited = await Promise.all(own.map((name) => awaitedMembers(client.call, [name])));
-  return own.filter((_, i) => awaited[i] === '');
+  return own.filter((_, i) => awaited[i] === undefined);
 }
 
 /** Waits until a moved member is up, so that the next one may move. */
@@ -40,9 +40,11 @@ export async function untilRejoined(
 ): Promise<void> {
   let last = '';
   const checkMembers = async (): Promise<true | undefined> => {
-    last = await awaitedMembers(client.call, services);
-    if (last !== '') showStatus(`${volume.ID}: waiting for ${last}`);
-    return last === '' || undefined;
+    const awaited = await awaitedMembers(client.call, services);
+    last = awaited ?? '';
+    if (awaited === undefined) return true;
+    showStatus(`${volume.ID}: waiting for ${awaited}`);
+    return undefined;
   };
   await waitFor('its members', checkMembers, rejoinLimitS).catch((error: unknown) => {
     throw error instanceof WaitTimeout

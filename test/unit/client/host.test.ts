@@ -35,7 +35,7 @@ test('a flag wins over NATSWARM_HOST, that over DOCKER_HOST, that over the conte
   env['NATSWARM_HOST'] = '';
   expect(found()).toBe('unix:///docker');
   delete env['DOCKER_HOST'];
-  expect(hostFrom(undefined, env)).toMatchObject({ url: 'unix:///far', isGuess: true });
+  expect(hostFrom(undefined, env)).toMatchObject({ url: 'unix:///far', dockerContext: 'guessed' });
   env['DOCKER_CONTEXT'] = 'default';
   expect(found()).toBe('unix:///run/natswarm.sock');
 });
