@@ -17,12 +17,12 @@ const heldRequestsMax = 1_000;
  * Traefik retries only requests that it has not sent. With the short timeouts it avoids a lost node before any leader has noticed.
  * Idle connections also close before the keep-alive timeouts of common servers.
  */
-const kept = {
+const reusingTransport = {
   maxIdleConnsPerHost: 200,
   forwardingTimeouts: { dialTimeout: '500ms', idleConnTimeout: '1s' },
 };
 /** The transport for held and draining routes. It reuses no connection, because a virtual IP may still lead to the task that stops. */
-const held = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
+const freshTransport = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
 
 /**
  * Reports whether a task may speak HTTP/2. Its response can arrive before Traefik has noted that the request was sent. The retry
@@ -37,9 +37,9 @@ function http2TransportOf(route: SiteRoute): object {
   // the kernel doubles its pauses, and this covers the attempt after a minute
   const dialTimeout = `${maySleep ? 75 + 2 * drainS : 4}s`;
   return {
-    ...(reusesNone(route) ? held : kept),
+    ...(reusesNone(route) ? freshTransport : reusingTransport),
     // HTTP/2 keeps its connections in any case, and a drain waits for them
-    forwardingTimeouts: { ...kept.forwardingTimeouts, dialTimeout },
+    forwardingTimeouts: { ...reusingTransport.forwardingTimeouts, dialTimeout },
     // no CA issues certificates for the addresses of tasks
     insecureSkipVerify: true,
   };
@@ -243,7 +243,7 @@ export function traefikConfig(
   const http: Http = {
     routers: { ...ownRouters(front), ...challengeRouters(sites) },
     services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }, 'kept') },
-    serversTransports: { kept, held },
+    serversTransports: { kept: reusingTransport, held: freshTransport },
     middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
   };
   for (const { host, routes } of sites) {

@@ -8,6 +8,7 @@ import type { ServiceSpec, TaskSpec } from '../model/spec.ts';
 import { placeholderTask } from '../orchestration/planners/new-task.ts';
 import { runningTasksOf } from '../orchestration/planners/own-registry.ts';
 import { affinityOf, hasAffinity } from '../orchestration/scheduler/affinity.ts';
+import { isWait } from '../orchestration/volume-placement/homes.ts';
 import { filtersOf, platformTest } from '../orchestration/scheduler/filter.ts';
 import { loadedNodeOf, loadedNodes, loadOf } from '../orchestration/scheduler/load.ts';
 import type { LoadedNode, NodeSet } from '../orchestration/scheduler/node-set.ts';
@@ -97,7 +98,7 @@ function newTemplateImages(view: View, { services }: StackContent, now: number) 
 function nodesThatCouldRun(view: View, task: Task, now: number): ReadonlySet<string> {
   const filters = filtersOf(task, view);
   const affinity = affinityOf(view, new HomeDrafts(view), task, filters, now);
-  const attempts = 'err' in affinity ? [filters] : affinity.attempts;
+  const attempts = isWait(affinity) ? [filters] : affinity.attempts;
   const suitable = [...loadedNodes(view, []).hosts()].filter((host) =>
     attempts.some((attempt) => attempt.every((filter) => filter.accepts(host))),
   );

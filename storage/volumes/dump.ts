@@ -4,7 +4,10 @@ import { errorText } from '../../domain/common/errors.ts';
 import { variableValues } from '../../domain/monitoring/redaction/private-values.ts';
 import { type PrivateValue, redact } from '../../domain/monitoring/redaction/redact.ts';
 import type { BackupPlan } from '../../domain/spec/labels/backup.ts';
-import { ArchiveMatcher, type ArchiveRoot } from '../../domain/volumes/transfers/archive-layout.ts';
+import {
+  type ArchiveMatch,
+  ArchiveMatcher,
+} from '../../domain/volumes/transfers/archive-layout.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
 import { execIn, inspectContainer, isActiveContainer } from '../../engine/engine-containers.ts';
 import { within } from '../../lib/async.ts';
@@ -132,7 +135,7 @@ export async function copyTarDump(
   to: Writable,
   dir: string,
   scope: AbortSignal,
-): Promise<ArchiveRoot | string> {
+): Promise<ArchiveMatch> {
   const matcher = new ArchiveMatcher();
   const trailer = new Trailer();
   const tar = listArchive(scope);

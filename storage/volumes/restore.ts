@@ -131,6 +131,6 @@ async function guessLayout(
   const matcher = new ArchiveMatcher();
   await eachFile(extracted, scope, (file) => matcher.addArchived(file, true));
   await eachFile(presentDir, scope, (file) => matcher.addPresent(file));
-  const root = matcher.result();
-  return typeof root === 'string' ? undefined : layoutOf(root, presentDir);
+  const match = matcher.result();
+  return 'error' in match ? undefined : layoutOf(match.root, presentDir);
 }

@@ -10,7 +10,11 @@ import {
   stateRepository,
   withPasswordsOf,
 } from '../../domain/volumes/recovery/repository.ts';
-import { type FoundSnapshot, lostVolumes } from '../../domain/volumes/recovery/restore-plan.ts';
+import {
+  type FoundSnapshot,
+  type SnapshotListing,
+  lostVolumes,
+} from '../../domain/volumes/recovery/restore-plan.ts';
 import { repositoryLocation } from '../../domain/spec/restic-settings.ts';
 import { Store } from '../../domain/store/store.ts';
 import { repositorySecret, secretOfBackups } from '../../domain/volumes/backups/backup.ts';
@@ -113,7 +117,7 @@ export async function readVolumes(
   { store, settings }: SavedState,
   restic: RemoteRestic,
   before: number,
-): Promise<ReadonlyMap<string, readonly FoundSnapshot[] | string>> {
+): Promise<ReadonlyMap<string, SnapshotListing>> {
   const turns = new Queue(sessionsMax);
   const open = (text: string, name: string) =>
     turns.run(() => new Repository(text, name, restic).open(scope));
@@ -133,16 +137,22 @@ export async function readVolumes(
         bytes: one.bytes ?? Number(tagOf(one, 'size') ?? 0),
       }));
   };
-  const problemOf = (error: unknown): never[] | string =>
-    isAbsentRepository(error) ? [] : errorText(error);
-  const [imagesProblem, ...found] = await Promise.all([
-    open(...imageRepository({ ...file, settings })).then(() => [], problemOf),
-    ...lostVolumes(store).map(async ({ id }) => [id, await list(id).catch(problemOf)] as const),
+  const failedListing = (error: unknown): SnapshotListing =>
+    isAbsentRepository(error) ? { snapshots: [] } : { error: errorText(error) };
+  const [images, ...found] = await Promise.all([
+    open(...imageRepository({ ...file, settings })).then(
+      (): SnapshotListing => ({ snapshots: [] }),
+      failedListing,
+    ),
+    ...lostVolumes(store).map(
+      async ({ id }) =>
+        [
+          id,
+          await list(id).then((snapshots): SnapshotListing => ({ snapshots }), failedListing),
+        ] as const,
+    ),
   ]);
-  if (
-    typeof imagesProblem === 'string' &&
-    found.every(([, one]) => typeof one === 'string' || one.length === 0)
-  )
-    throw new Error(`cannot open the backups of images and volumes: ${imagesProblem}`);
+  if ('error' in images && found.every(([, one]) => 'error' in one || one.snapshots.length === 0))
+    throw new Error(`cannot open the backups of images and volumes: ${images.error}`);
   return new Map(found);
 }

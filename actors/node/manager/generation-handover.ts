@@ -31,8 +31,8 @@ export async function untilCopied(
       () => 'the state log servers are not responding',
     );
     scope.throwIfAborted();
-    onWaiting(why);
-    if (why === '') return;
+    onWaiting(why ?? '');
+    if (why === undefined) return;
     await pause(clock, pollMs(copyPolls, clock.now() - began), scope);
     scope.throwIfAborted();
   }

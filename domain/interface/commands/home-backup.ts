@@ -143,9 +143,13 @@ function mountsFor(
   const present = volumesSavedBy(job?.spec.TaskTemplate);
   if (isPause) {
     const { nodeId } = requireLiveCopy(view, volume);
+    const hasNoOtherJob = (id: string): boolean => {
+      const own = ownJobOf(view, id);
+      return own === undefined || own === job;
+    };
     const free = [...view.list('home')]
       .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
-      .flatMap(({ id }) => (id === volume || (ownJobOf(view, id) ?? job) === job ? id : []));
+      .flatMap(({ id }) => (id === volume || hasNoOtherJob(id) ? id : []));
     const included = free.filter(
       (id) => !view.get('home', id)?.isExcluded && (id === volume || !awaitsConsent(view, id)),
     );

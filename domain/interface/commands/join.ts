@@ -122,7 +122,7 @@ export const nodeRejoin: Command = command(
         'InvalidArgument',
         `node ${id} is not a ${requestedRole}, as the token requires`,
       );
-    const fields = { ...pinFields(node, body, now), ...(keys !== undefined && { keys }) };
+    const fields = { ...pinFields(node, body, now), ...(keys !== 'unchanged' && { keys }) };
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: { role } };
   },

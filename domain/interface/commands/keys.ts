@@ -47,8 +47,10 @@ export const nodePin: Command = command(
     const key = keyFrom(body.key);
     if (key === undefined) pinFrom(body.pin);
     const shouldRecord = key !== undefined && (!body.isSeen || isKeyUnknown(node));
-    const keys = shouldRecord ? keysAfterRenewal(node, key, keyFrom(body.heldKey), now) : undefined;
-    const fields = { ...pinFields(node, body, now), ...(keys !== undefined && { keys }) };
+    const keys = shouldRecord
+      ? keysAfterRenewal(node, key, keyFrom(body.heldKey), now)
+      : 'unchanged';
+    const fields = { ...pinFields(node, body, now), ...(keys !== 'unchanged' && { keys }) };
     const isSame = Object.keys(fields).length === 0;
     return { changes: isSame ? [] : [patchNode(id, fields)], result: {} };
   },

@@ -59,8 +59,9 @@ function checkSecrets(
   const { secret, secretId, auth } = claim;
   if (secret !== previous?.secret && secret !== undefined && secretId === undefined)
     throw invalid(`label ${routeLabel(claim.name, 'certificate')}: secret ${secret} not found`);
-  const users = auth === undefined || auth === previous?.auth ? [] : usersOf(view, spec, auth);
-  if (typeof users === 'string') throw invalid(`label ${routeLabel(claim.name, 'auth')}: ${users}`);
+  if (auth === undefined || auth === previous?.auth) return;
+  const login = usersOf(view, spec, auth);
+  if ('error' in login) throw invalid(`label ${routeLabel(claim.name, 'auth')}: ${login.error}`);
 }
 
 const isOfStack = ({ Labels }: ServiceSpec, { service }: Route): boolean =>

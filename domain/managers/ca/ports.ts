@@ -24,7 +24,7 @@ export type RootReading =
 
 /**
  * Cryptography and external CAs, for decisions about the CA. All calls are synchronous: requests to external CAs are made before
- * (`questions.ts`). A decision that runs twice gets two new roots, of which only the committed one counts.
+ * (`external-requests.ts`). A decision that runs twice gets two new roots, of which only the committed one counts.
  */
 export interface CaTools {
   /** Returns the PEM in canonical form, or '' for none. A text with other PEM blocks is returned unchanged, and refused by `readRoot`. */

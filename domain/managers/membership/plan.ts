@@ -175,13 +175,13 @@ function inOrder(going: readonly PlacedManager[], survey: LogSurvey): readonly P
 const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
   servers.every(({ nodeId }) => nodeId !== '' && nodeId !== id);
 
-/** Explains why the node's server does not have the log yet; returns '' if it has. */
-export function missingReplicaReason(survey: LogSurvey, nodeId: string): string {
+/** Explains why the node's server does not have the log yet; returns undefined if it has. */
+export function missingReplicaReason(survey: LogSurvey, nodeId: string): string | undefined {
   const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
   if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
-  if (own.copy === 'current' || own.hasAllRecords === true) return '';
+  if (own.copy === 'current' || own.hasAllRecords === true) return undefined;
   const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
-  if (own.copy === 'none' && copies >= replicasMax) return '';
+  if (own.copy === 'none' && copies >= replicasMax) return undefined;
   return own.copy === 'behind'
     ? 'its state log replica is catching up'
     : `it is waiting for a state log replica${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;

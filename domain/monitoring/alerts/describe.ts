@@ -24,9 +24,13 @@ function withoutOutput(view: View, text: string): string {
 /** Returns the effects (problems caused by another) whose titles fit into their cause's alert. The others need alerts of their own. */
 export function listableEffects(effects: readonly Problem[]): readonly Problem[] {
   let length = 0;
-  return effects.filter(
-    (one) => one.ids.length <= 1 && (length += titleOf(one).length + 2) < lengthMax.effects,
-  );
+  const listable: Problem[] = [];
+  for (const effect of effects) {
+    if (effect.ids.length > 1) continue;
+    length += titleOf(effect).length + 2;
+    if (length < lengthMax.effects) listable.push(effect);
+  }
+  return listable;
 }
 
 /** Builds the alert for a problem. Its text also lists `effects`, the problems that result from it. */

@@ -44,7 +44,7 @@ export interface Resolution {
 }
 
 /** Reports whether the client has tried to resolve the image. It records that in the spec, where earlier managers ignore unknown fields. */
-export function wasLookedUp(spec: unknown, before: ServiceSpec | undefined): boolean {
+export function wasResolutionAttempted(spec: unknown, before: ServiceSpec | undefined): boolean {
   const mode = plainFields(spec)?.['ResolveImage'];
   return mode === 'always' || (mode === 'changed' && !isSameInFile(spec, before));
 }

@@ -89,7 +89,7 @@ export function canariesFirst(
     const waiting = Math.max(1, outdated.length);
     if (
       canaries.length > 0 &&
-      !(haveCanariesPassed(builder, canaries, waiting) && isChecked(builder, waiting))
+      !(haveCanariesPassed(builder, canaries, waiting) && advanceUpdateCheck(builder, waiting))
     )
       return [];
   }
@@ -143,7 +143,7 @@ export const awaitsCheck = (service: Service): boolean =>
  * Reports whether the update's URL check has passed or is not needed, and starts it if it is due. The leader sends the requests and
  * records the result (`update-check.ts`).
  */
-function isChecked(builder: ServicePlanBuilder, waiting: number): boolean {
+function advanceUpdateCheck(builder: ServicePlanBuilder, waiting: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   const check = updateCheckOf(service.spec.Labels);

@@ -26,7 +26,7 @@ function jobOf({ view, service }: ServicePlanBuilder) {
 }
 
 /** Reports whether the update may proceed because its pre-update job has succeeded, or it has none. Starts the job when it is due. */
-export function isPrepared(builder: ServicePlanBuilder, count: number): boolean {
+export function advanceJobBefore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress, updateStatus } = service;
   const preUpdate = jobOf(builder);

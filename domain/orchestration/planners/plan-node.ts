@@ -100,9 +100,9 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
   const unreadable: string[] = [];
   for (const task of view.tasksOfNode(node.id)) {
     if (!holdsPlace(task) || !isWanted(task.desired)) continue;
-    const isAllowed = mayStay(view, node, task, capacity);
-    if (isAllowed === undefined) unreadable.push(task.id);
-    else if (!isAllowed)
+    const verdict = admitTask(view, node, task, capacity);
+    if (verdict === 'unreadable') unreadable.push(task.id);
+    else if (verdict === 'rejected')
       changes.push(
         rejection(task, 'constraint', 'assigned node no longer meets constraints', ctx.now),
       );
@@ -118,16 +118,21 @@ export function rejection({ id, status }: Task, enforcer: string, err: string, a
   return patchOf('task', id, { status: { ...status, state: 'rejected', at, message, err } });
 }
 
-/** Takes the task's share of the capacity if it may stay. Returns undefined if the task cannot be read. */
-function mayStay(view: View, node: Node, task: Task, capacity: Capacity): boolean | undefined {
+/** Decides whether the task may stay on the node, and takes its share of the capacity if so. */
+function admitTask(
+  view: View,
+  node: Node,
+  task: Task,
+  capacity: Capacity,
+): 'stays' | 'rejected' | 'unreadable' {
   try {
     const needs = needsOf(task);
     const constraints = parseConstraints(placementFor(view, task)?.Constraints ?? []);
-    if (!nodeMatches(constraints, node) || !capacity.fits(needs)) return false;
+    if (!nodeMatches(constraints, node) || !capacity.fits(needs)) return 'rejected';
     capacity.take(needs);
-    return true;
+    return 'stays';
   } catch {
-    return undefined;
+    return 'unreadable';
   }
 }
 

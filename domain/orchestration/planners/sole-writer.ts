@@ -89,7 +89,8 @@ function isSoleWriter(view: View, task: Task): boolean {
   if (task.status.state !== 'starting' && task.status.state !== 'running') return false;
   const service = view.service(task.serviceId);
   if (service === undefined) return false;
-  if (service.spec.Mode.Replicated?.Replicas !== 1 && verdictOn(view, task) !== true) return false;
+  if (service.spec.Mode.Replicated?.Replicas !== 1 && probeResultOf(view, task) !== 'responded')
+    return false;
   if (service.spec.UpdateConfig?.Order === 'start-first') return false;
   if (volumePolicyOf(view, service) === 'prefer') return false;
   if (isPinnedToItsNode(view, task)) return false;
@@ -99,10 +100,12 @@ function isSoleWriter(view: View, task: Task): boolean {
   );
 }
 
-/** Returns whether the task responds to the probes, or undefined before their first result. */
-function verdictOn(view: View, { id, nodeId }: Task): boolean | undefined {
+/** Returns whether the task responds to the probes, or `unknown` before their first result. */
+function probeResultOf(view: View, { id, nodeId }: Task): 'responded' | 'silent' | 'unknown' {
   const node = view.node(nodeId);
-  return node && absenceOf(node)?.writers?.[id];
+  const responds = node && absenceOf(node)?.writers?.[id];
+  if (responds === true) return 'responded';
+  return responds === false ? 'silent' : 'unknown';
 }
 
 /** Returns the owner of a sidecar, because a sidecar starts and stops with it. Any other task is returned itself. */
@@ -111,7 +114,7 @@ const mainOf = (view: View, task: Task): Task => view.task(task.owner?.id ?? '')
 /** Returns why the task must not be replaced, unless the probes have shown that it has stopped. */
 export function writerWaitOf(view: View, task: Task): Reason | undefined {
   const main = mainOf(view, task);
-  if (verdictOn(view, main) === false || !isSoleWriter(view, main)) return undefined;
+  if (probeResultOf(view, main) === 'silent' || !isSoleWriter(view, main)) return undefined;
   return { kind: 'sole-writer', node: hostOfNode(view, task.nodeId) };
 }
 
@@ -124,7 +127,7 @@ export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
 
 /** Reports whether the slot has a sole writer on a silent node that still responds to probes. */
 export const hasRespondingWriter = (view: View, { tasks }: Slot): boolean =>
-  tasks.some((task) => verdictOn(view, task) === true && isSoleWriter(view, task));
+  tasks.some((task) => probeResultOf(view, task) === 'responded' && isSoleWriter(view, task));
 
 /** Returns the tasks of a node that need probes. */
 export const soleWritersOn = (view: View, node: Node): readonly Task[] =>

@@ -3,7 +3,7 @@ import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
 import { canariesFirst, canaryIn, monitorCanaries } from './canaries.ts';
 import { isGated } from './gates.ts';
-import { isPrepared, isUnprepared } from './job-before.ts';
+import { advanceJobBefore, isUnprepared } from './job-before.ts';
 import { membersInTurn } from './member-updates.ts';
 import { awaitsRegistry } from './own-registry.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
@@ -109,7 +109,7 @@ function stopIfStuck(
 function mayTakeMore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, wallNow: now } = builder;
   if (awaitsRegistry(builder, count)) return false;
-  if (isRollback(service) || isWindowOpen(service, now)) return isPrepared(builder, count);
+  if (isRollback(service) || isWindowOpen(service, now)) return advanceJobBefore(builder, count);
   const { from } = service.updateWindow ?? { from: now };
   if (now < from) {
     builder.wakeByWall(from);

@@ -26,7 +26,9 @@ import { type Expectations, expectationsOf } from '../volume-placement/expectati
 import {
   constraintsAllow,
   homesFor,
+  isWait,
   lockOn,
+  silentWait,
   mayMountOn,
   needsSurvey,
   peersOf,
@@ -110,13 +112,13 @@ export function affinityOf(
 ): Affinity | Wait {
   // The policy is gone with the service, but its homes must outlast it. Its plan is about to remove the task.
   if (view.service(task.serviceId) === undefined && claimsOf(view, task).length > 0)
-    return { err: '' };
+    return silentWait;
   const owner = ownerFor(view, task);
-  if (owner !== undefined && 'err' in owner) return owner;
+  if (owner !== undefined && isWait(owner)) return owner;
   const shared = volumesFrom(view, task);
-  if ('err' in shared) return shared;
+  if (isWait(shared)) return shared;
   const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
-  if ('err' in needs) return needs;
+  if (isWait(needs)) return needs;
   const donor = donorsOf(view, task.serviceId).get(task.slot);
   const wait = donor && waitForDonor(view, donor, now);
   if (wait) return wait;
@@ -126,7 +128,7 @@ export function affinityOf(
       err: `waiting for the reboot of node ${hostOfNode(view, awaited.id)}, which has its data`,
     };
   const paths = pinnedPathsOf(view, task);
-  if (paths.some((path) => isStillWritten(view, path, task))) return { err: '' };
+  if (paths.some((path) => isStillWritten(view, path, task))) return silentWait;
   // If the reboot is abandoned, the usual rules apply again, but the node with the data is still preferred.
   const nearData = awaited ? [onNode(({ id }) => id === awaited.id, 'its data is not on')] : [];
   const placed = needs.filter(({ copies }) => copies.length > 0);
@@ -205,11 +207,11 @@ const isStillWritten = (view: View, { nodeId }: PinnedPath, { serviceId, slot }:
 /** Returns a wait while the task's volume peers do not exist yet, or the nodes have yet to be searched for its volumes. */
 function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): Wait | undefined {
   const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
-  if (now < until && peersOf(view, task).includes(undefined)) return { err: '', until };
+  if (now < until && peersOf(view, task).includes(undefined)) return { ...silentWait, until };
   const isFull = view.count('home') >= limits.volumeHomesMax;
   const unknown = volumesForPlacement(view, task).map((name) => homes.get(name));
   return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
-    ? { err: '' }
+    ? silentWait
     : undefined;
 }
 
@@ -223,7 +225,7 @@ function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
     };
   // until it has stopped, it holds ports and resources that its successor may need on that node
   const isStopping = isLiveOnNode(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
-  return isStopping ? { err: '' } : undefined;
+  return isStopping ? silentWait : undefined;
 }
 
 function volumeNeeds(
@@ -243,7 +245,7 @@ function volumeNeeds(
       continue;
     }
     const copies = lockOn(view, task, home) ?? homesFor(view, task, claim, home);
-    if ('err' in copies) return copies;
+    if (isWait(copies)) return copies;
     const own = copies.find(({ users }) => users.includes(claim.user));
     const until = awaitedUntil(view.node(own?.nodeId ?? ''));
     if (own && until > now) return { err: claimProblem(view, claim, own), until };

@@ -6,6 +6,7 @@ import type { Applied, Change } from '../../store/changes.ts';
 import type { Context, View } from '../../store/view.ts';
 import { isFailure, isTerminal, isWanted } from '../../common/task-state.ts';
 import { type Affinity, affinityOf, anyHasAffinity } from './affinity.ts';
+import { isWait } from '../volume-placement/homes.ts';
 import { holdsPlace } from './claims.ts';
 import { findPreemptions } from './displace.ts';
 import { explainNone, explainRefusal } from './explain.ts';
@@ -272,7 +273,7 @@ export class Scheduler {
       if (remainingChangesIn(draft) <= 0) return;
       const filters = [...common, ...draft.vacancies.filtersFor(task)];
       const affinity = affinityOf(view, homes, task, filters, now);
-      if ('err' in affinity) {
+      if (isWait(affinity)) {
         this.#isAwaiting = true;
         draft.wakeAt = Math.min(draft.wakeAt, affinity.until ?? draft.wakeAt);
         if (affinity.err !== '') explainWait(task.id, affinity.err, draft);

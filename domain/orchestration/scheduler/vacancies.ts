@@ -62,15 +62,24 @@ export class Keepers {
   }
 }
 
-/** Returns the ID of the node on which the task's replica may keep a reservation, or '' or undefined if there is none. */
+/** Returns the ID of the node on which the task's replica may keep a reservation, or undefined if there is none. */
 function reservedNodeOf(task: Task): string | undefined {
   const { oldReservation: old, nodeId, desired, status, run, slot } = task;
-  // a replica whose restart policy has given up returns with a rollback
-  if (!isWanted(desired)) return desired === 'shutdown' && old && endedItself(task) ? nodeId : '';
-  // the scheduler may run between the end of a task and the plan that replaces it
-  if (isTerminal(status.state)) return slot > 0 && run === undefined ? nodeId : '';
-  if (old === undefined || nodeId === '') return old?.nodeId;
-  return isEmpty(excessOver(old.needs, loadOf(task).needs)) ? '' : nodeId;
+  // '' means that the task is not assigned
+  const assigned = nodeId || undefined;
+  if (!isWanted(desired)) {
+    // a replica whose restart policy has given up returns with a rollback
+    const mayReturn = desired === 'shutdown' && old && endedItself(task);
+    return mayReturn ? assigned : undefined;
+  }
+  if (isTerminal(status.state)) {
+    // the scheduler may run between the end of a task and the plan that replaces it
+    const awaitsReplacement = slot > 0 && run === undefined;
+    return awaitsReplacement ? assigned : undefined;
+  }
+  if (old === undefined || nodeId === '') return old?.nodeId || undefined;
+  const needsLessNow = !isEmpty(excessOver(old.needs, loadOf(task).needs));
+  return needsLessNow ? assigned : undefined;
 }
 
 const excessOver = (needs: Needs, used: Needs): Needs =>

@@ -8,7 +8,7 @@ import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { anonymousHomesOf, firstSlotOf } from '../volume-placement/claims.ts';
 import { copyOn } from '../volume-placement/copies.ts';
-import { constraintsAllow, lockOn, type Wait } from '../volume-placement/homes.ts';
+import { constraintsAllow, isWait, lockOn, type Wait } from '../volume-placement/homes.ts';
 import { conditionOf } from '../volume-placement/notices.ts';
 import { homeProblem } from '../volume-placement/outage.ts';
 import { type Filter, onNode } from './filter.ts';
@@ -116,5 +116,5 @@ export function lacksSourceVolume(view: View, task: Task): boolean {
   const isMounted = ({ Source }: Mount): boolean =>
     (task.volumesFrom ?? []).some((mount) => mount.Source === Source);
   const isTracked = ({ Source = '' }: Mount): boolean => view.get('home', Source) !== undefined;
-  return !('err' in shared) && !shared.mounts.filter(isTracked).every(isMounted);
+  return !isWait(shared) && !shared.mounts.filter(isTracked).every(isMounted);
 }

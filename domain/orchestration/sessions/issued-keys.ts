@@ -26,7 +26,7 @@ export const preservedKeyFields = (node: Pick<Node, 'keys' | 'description'>) => 
 };
 
 /**
- * Returns a node's keys after it has requested a certificate for `requestedKey`, or undefined if nothing changes. The response can
+ * Returns a node's keys after it has requested a certificate for `requestedKey`, or `unchanged`. The response can
  * get lost, so both the present and the new key stay valid. Keys of the last minutes stay too, because a late request must not drop
  * a newer one. Throws if the node requests too many keys.
  * @param provenKey the present key, which the node has proved; undefined if it is `requestedKey`
@@ -36,7 +36,7 @@ export function keysAfterRenewal(
   requestedKey: string,
   provenKey: string | undefined,
   now: number,
-): readonly IssuedKey[] | undefined {
+): readonly IssuedKey[] | 'unchanged' {
   const known = issuedKeys(node);
   refuseSpent(node, requestedKey, provenKey);
   const current =
@@ -50,7 +50,7 @@ export function keysAfterRenewal(
     last.every(
       (one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyRetentionMs / 2),
     );
-  if (isSame) return undefined;
+  if (isSame) return 'unchanged';
   const former = known.filter(
     (one) =>
       !current.includes(one.key) &&
@@ -67,7 +67,7 @@ export function keysAfterRenewal(
 
 /**
  * Returns a node's keys after it has rejoined with `provenKey` and requested a certificate for `requestedKey`. All other keys become
- * invalid. `provenKey` can be used again only for the same request, in case the response was lost; the result is undefined then.
+ * invalid. `provenKey` can be used again only for the same request, in case the response was lost; the result is `unchanged` then.
  * Throws a `Fault` for an unknown or used key.
  */
 export function keysAfterRejoin(
@@ -75,10 +75,10 @@ export function keysAfterRejoin(
   requestedKey: string,
   provenKey: string,
   now: number,
-): readonly IssuedKey[] | undefined {
+): readonly IssuedKey[] | 'unchanged' {
   const known = issuedKeys(node).find(({ key }) => key === provenKey);
   if (known === undefined) throw unknownKey();
-  if (known.spentOn === requestedKey) return undefined;
+  if (known.spentOn === requestedKey) return 'unchanged';
   refuseSpent(node, requestedKey, provenKey);
   if (provenKey === requestedKey)
     throw new Fault('InvalidArgument', 'CSR: the key must differ from the previous one');

@@ -50,16 +50,16 @@ export function taskProbes(view: View, node: Node): readonly TaskProbe[] {
   return [...probes.values()];
 }
 
-/** Reports whether the target of a failed probe responded, as with a refused connection. Returns undefined if the probe could not run. */
-export function hasTargetResponded({
+/** Reports whether the target of a failed probe responded, as with a refused connection. Returns `unknown` if the probe could not run. */
+export function failedProbeResult({
   message,
   reason,
 }: {
   readonly message: string;
   readonly reason?: string | undefined;
-}): boolean | undefined {
-  if (message.includes('ECONNREFUSED')) return true;
-  return reason === 'no-answer' || message.includes('EHOSTUNREACH') ? false : undefined;
+}): 'responded' | 'silent' | 'unknown' {
+  if (message.includes('ECONNREFUSED')) return 'responded';
+  return reason === 'no-answer' || message.includes('EHOSTUNREACH') ? 'silent' : 'unknown';
 }
 
 /** Records whether a stopped node responds to probes. While it does not, it keeps its tasks, but they get no clients. */
@@ -71,6 +71,8 @@ export function stoppedNodeProbed(
 ): readonly Change[] {
   const node = view.node(id);
   const isSameStop = node !== undefined && node.stoppedAt === stoppedAt && isInStopGrace(node);
-  const isChange = isSameStop && isUnresponsive(node) === responds;
+  if (!isSameStop) return [];
+  const wasResponding = !isUnresponsive(node);
+  const isChange = wasResponding !== responds;
   return isChange ? [patchNode(id, { unansweredAt: responds ? undefined : now })] : [];
 }

@@ -71,6 +71,7 @@ export function hostProbed(
   const node = view.node(probed.id);
   if (node === undefined || !isSilent(node)) return [];
   const isSameOutage = absenceOf(node)?.since === absenceOf(probed)?.since;
-  const isChange = isSameOutage && isUnreachable(node) === isReachable;
+  const wasReachable = !isUnreachable(node);
+  const isChange = isSameOutage && wasReachable !== isReachable;
   return isChange ? [patchNode(node.id, { unreachableAt: isReachable ? undefined : now })] : [];
 }

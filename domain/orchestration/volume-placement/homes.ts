@@ -41,6 +41,12 @@ export interface Wait {
   readonly until?: number;
 }
 
+/** A short, routine wait, for which the task shows no error message. */
+export const silentWait: Wait = { err: '' };
+
+/** Reports whether a placement step has returned a wait instead of its result. */
+export const isWait = (result: object): result is Wait => 'err' in result;
+
 export function constraintsAllow({ spec }: Claimant, node: Node | undefined): boolean {
   if (node === undefined || recordErrorOf(node) !== undefined) return true;
   return nodeMatches(parseConstraints(spec.Placement?.Constraints ?? []), node);
@@ -65,7 +71,7 @@ export function homesFor(
   home: Home,
 ): readonly VolumeCopy[] | Wait {
   const copies = candidatesFor(view, task, claim, home);
-  if ('err' in copies) return copies;
+  if (isWait(copies)) return copies;
   const mustExist = (copy: VolumeCopy): boolean =>
     backupPlanOf(task.spec) !== undefined || isRequired(view, task, claim, copy);
   const missing = copies.find((copy) => copy.state === 'missing' && mustExist(copy));
@@ -185,10 +191,10 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
     const others = tasksUsing(view, id, nodeId);
     if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
     if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
-      return { err: '' };
+      return silentWait;
     // A stack may be removed and deployed under another name before its containers have stopped.
     const removed = others.filter(({ serviceId }) => view.service(serviceId) === undefined);
-    if (removed.some((other) => writesTo(other, id) && writesTo(task, id))) return { err: '' };
+    if (removed.some((other) => writesTo(other, id) && writesTo(task, id))) return silentWait;
   }
   return undefined;
 }

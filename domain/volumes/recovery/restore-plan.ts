@@ -30,10 +30,14 @@ export const lostVolumes = (view: View): readonly VolumeHome[] =>
     .filter((home) => (successorOf(view, home)?.lastBackupAt ?? 0) <= (home.lastBackupAt ?? 0))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 
-function problemOf(home: VolumeHome, found: readonly FoundSnapshot[] | string): string {
-  if (typeof found === 'string') return `its repository cannot be read: ${found}`;
+/** A volume's snapshots, or why its repository cannot be read. */
+export type SnapshotListing =
+  { readonly snapshots: readonly FoundSnapshot[] } | { readonly error: string };
+
+function problemOf(home: VolumeHome, found: SnapshotListing): string {
+  if ('error' in found) return `its repository cannot be read: ${found.error}`;
   if (homesOf(home).length > 1) return 'it was split over several nodes';
-  if (found.length > 0)
+  if (found.snapshots.length > 0)
     return `its backup is a dump: get it with "natswarm volume restore NEW --source ${shellWord(home.id)} --to NODE"`;
   return home.isExcluded ? 'it was excluded from backups' : 'it has no backup';
 }
@@ -45,17 +49,17 @@ function problemOf(home: VolumeHome, found: readonly FoundSnapshot[] | string): 
 export function restoreVolumes(
   view: View,
   map: ReadonlyMap<NewServer, readonly Node[]>,
-  found: ReadonlyMap<string, readonly FoundSnapshot[] | string>,
+  found: ReadonlyMap<string, SnapshotListing>,
 ): readonly RestoreVolume[] {
   const servers = [...map];
   const homes = lostVolumes(view);
   const chosen = latestTogether(
     homes.map((home) => {
-      const own = found.get(home.id) ?? [];
-      if (typeof own === 'string') return [];
+      const own = found.get(home.id) ?? { snapshots: [] };
+      if ('error' in own) return [];
       const copies = homesOf(home);
       // only the user knows which part of a split volume counts
-      return copies.length > 1 ? [] : restorable(own, copies[0]?.dataId);
+      return copies.length > 1 ? [] : restorable(own.snapshots, copies[0]?.dataId);
     }),
   );
   return homes.map((home, i): RestoreVolume => {
@@ -66,7 +70,7 @@ export function restoreVolumes(
     const place = { name: home.id, destination: server?.destination ?? '' };
     const { id, at = 0, bytes = 0 } = chosen[i] ?? {};
     return id === undefined
-      ? { ...place, problem: problemOf(home, found.get(home.id) ?? []) }
+      ? { ...place, problem: problemOf(home, found.get(home.id) ?? { snapshots: [] }) }
       : { ...place, snapshot: { id, at, bytes } };
   });
 }

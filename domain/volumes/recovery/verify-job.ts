@@ -98,10 +98,13 @@ export function verificationBegun(
     scratch: spareName(plainName(volume), `${jobId.slice(0, 6)}${i}`),
   }));
   // A service cannot start on a dump file, so dumps get no check.
-  const { use, ...check } = (snapshots[0]?.[1].method !== 'dump' && checkOf(home, labels)) || {
-    use: undefined,
+  const isDump = snapshots[0]?.[1].method === 'dump';
+  const check = isDump ? undefined : checkOf(home, labels);
+  const use = check?.use;
+  const plan: VerifyPlan = {
+    copies,
+    ...(check && { check: { command: check.command, timeoutMs: check.timeoutMs } }),
   };
-  const plan = { copies, ...(use && { check }) } as VerifyPlan;
   const container = use ? containerFor(use, plan, labels.uses) : { Image: noImage };
   const { Limits } = use?.service.spec.TaskTemplate.Resources ?? {};
   const secret = secretReference(view, secretOfBackups(view, home.id, ''), verifySecretFile);

@@ -18,6 +18,9 @@ export interface ArchiveRoot {
   readonly top: string;
 }
 
+/** An archive's root, or why none was found. */
+export type ArchiveMatch = { readonly root: ArchiveRoot } | { readonly error: string };
+
 /** The maximum number of archive files that are compared, which is enough to distinguish directories. */
 const samplesMax = 2_000;
 const candidatesMax = 100_000;
@@ -70,18 +73,18 @@ export class ArchiveMatcher {
   }
 
   /** Returns the archive's root, or a message that explains why none was found. */
-  result(): ArchiveRoot | string {
+  result(): ArchiveMatch {
     if (this.#count === 0)
       return this.#hasVolumeFiles
-        ? 'the archive has no files, but the volume has'
-        : { from: '', into: '', top: '' };
+        ? { error: 'the archive has no files, but the volume has' }
+        : { root: { from: '', into: '', top: '' } };
     const [best, second] = [...this.#votes.values()]
       .filter(({ files }) => files * 2 >= this.#count)
       .sort((a, b) => b.score - a.score);
-    if (best === undefined) return 'most files of the archive are not in the volume';
+    if (best === undefined) return { error: 'most files of the archive are not in the volume' };
     return second?.score === best.score
-      ? `the archive matches both /${best.top} and /${second.top} of the volume`
-      : { ...shortest(this.#common ?? [], partsOf(best.top)), top: best.top };
+      ? { error: `the archive matches both /${best.top} and /${second.top} of the volume` }
+      : { root: { ...shortest(this.#common ?? [], partsOf(best.top)), top: best.top } };
   }
 }
 

@@ -14,7 +14,7 @@ import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
  * `domain/orchestration/volume-placement/marks.ts` has the rules for reading them.
  */
 
-/** What a node must do with its copy of a volume. */
+/** What a node must do with its copy of a volume. `ask` is the wire name of the request kind. */
 export type MarkChange = { readonly nodeId: string; readonly volume: string } & (
   | { readonly ask: 'mark'; readonly mark: MoveMark }
   | { readonly ask: 'unmark'; readonly movedAt: number }

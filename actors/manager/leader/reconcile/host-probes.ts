@@ -3,7 +3,7 @@ import type { Bus } from '../../../../bus/ports.ts';
 import { probeReplyFrom } from '../../../../bus/probe-bodies.ts';
 import { subjects } from '../../../../bus/subjects.ts';
 import {
-  hasTargetResponded,
+  failedProbeResult,
   type TaskProbe,
 } from '../../../../domain/orchestration/sessions/stopped-node.ts';
 import { limits } from '../../../../domain/common/limits.ts';
@@ -30,7 +30,9 @@ export async function taskResponds(
   const reply = await bus
     .request(subjects.node(from.nodeId, 'probe'), { taskId: from.id, url }, requestTimeoutMs)
     .then(probeReplyFrom, () => undefined);
-  return reply && (reply.ok || hasTargetResponded(reply.error));
+  if (reply === undefined) return undefined;
+  const result = reply.ok ? 'responded' : failedProbeResult(reply.error);
+  return result === 'unknown' ? undefined : result === 'responded';
 }
 
 /** Resolves with whether the node's host accepts or refuses a connection from the leader. */

@@ -22,7 +22,7 @@ test.each<[string, (text: string) => Buffer]>([
     shop.world.send('secret.create', { spec: { Name, Data } });
   }
   shop.submit([service('web', 'web:1')]);
-  expect(usersOf(shop.store, shop.service('web').spec, 'users')).toEqual([user]);
+  expect(usersOf(shop.store, shop.service('web').spec, 'users')).toEqual({ users: [user] });
   expect(shop.world.send('alert.add', { id: 'ops', secret: 'hook' })).toMatchObject({
     type: 'ntfy',
   });
@@ -67,6 +67,8 @@ describe.each<[string, (text: string) => Buffer]>([
     shop.world.send('secret.create', { spec: { Name: 'wide', Data } });
     shop.submit([service('web', 'web:1')]);
     expect(() => shop.world.send('alert.add', { id: 'ops', secret: 'wide' })).toThrow(error);
-    expect(usersOf(shop.store, shop.service('web').spec, 'wide')).toBe(`secret wide ${error}`);
+    expect(usersOf(shop.store, shop.service('web').spec, 'wide')).toEqual({
+      error: `secret wide ${error}`,
+    });
   });
 });

@@ -144,9 +144,9 @@ test.each([
     [server('a'), server('b'), server('c', true, 'c-1', 'behind')],
     'its state log replica is catching up',
   ],
-  [[server('a'), server('b'), server('c')], ''],
+  [[server('a'), server('b'), server('c')], undefined],
   // there are as many copies as there can be
-  [['a', 'b', 'd', 'e', 'f'].map((id) => server(id)).concat(without('c')), ''],
+  [['a', 'b', 'd', 'e', 'f'].map((id) => server(id)).concat(without('c')), undefined],
 ])('a joiner counts when the log has its copy: %#', (servers, why) => {
   expect(missingReplicaReason(survey({ servers, unsettledUp: 'server c is behind' }), 'c')).toBe(
     why,

@@ -6,7 +6,7 @@ import {
   isRegistryTag,
   type Lookup,
   resolutionOf,
-  wasLookedUp,
+  wasResolutionAttempted,
 } from '../../../../../domain/orchestration/images/unresolved-tag.ts';
 import { limits } from '../../../../../domain/common/limits.ts';
 import type { ServiceSpec } from '../../../../../domain/model/spec.ts';
@@ -32,7 +32,7 @@ test.each([
   [undefined, 'app:1', false],
   [['always'], 'app:1', false],
 ])('with ResolveImage %j, the client has looked up %s: %s', (ResolveImage, image, expected) => {
-  expect(wasLookedUp({ ...specOf(image), ResolveImage }, pinned)).toBe(expected);
+  expect(wasResolutionAttempted({ ...specOf(image), ResolveImage }, pinned)).toBe(expected);
 });
 
 test.each([

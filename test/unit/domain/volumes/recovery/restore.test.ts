@@ -48,7 +48,16 @@ function planOf(
     asOf: 1,
     isDrill,
     servers: restoreServers(old.store, map),
-    volumes: restoreVolumes(old.store, map, new Map(Object.entries(found))),
+    volumes: restoreVolumes(
+      old.store,
+      map,
+      new Map(
+        Object.entries(found).map(([id, one]) => [
+          id,
+          typeof one === 'string' ? { error: one } : { snapshots: one },
+        ]),
+      ),
+    ),
   };
 }
 

@@ -32,7 +32,7 @@ test.each([
 ])(
   'the archive "%s" of the volume "%s" goes from "%s" to "%s"',
   (archived, present, from, into) => {
-    expect(match(archived, present)).toMatchObject({ from, into });
+    expect(match(archived, present)).toMatchObject({ root: { from, into } });
   },
 );
 
@@ -41,7 +41,7 @@ test.each([
   ['a b', 'one/a one/b two/a two/b', 'both /one and /two'],
   ['', 'a', 'has no files'],
 ])('the archive "%s" has no place in the volume "%s"', (archived, present, why) => {
-  expect(match(archived, present)).toContain(why);
+  expect(match(archived, present)).toEqual({ error: expect.stringContaining(why) });
 });
 
 test('a name that leads out of the volume is refused', () => {
