@@ -5,7 +5,9 @@ import { dirname, join } from 'node:path';
 
 const map = 'docs/internals/code-map.md';
 const rows = readFileSync(map, 'utf8').matchAll(/^\| `(domain\/[^`]+)` \|/gm);
-const order = Array.from(rows, ([, folder]) => folder);
+const listed = Array.from(rows, ([, folder]) => folder);
+// A row that comes directly before its own subfolder is only a heading.
+const order = listed.filter((folder, n) => !listed[n + 1]?.startsWith(folder));
 // A subfolder with a row of its own does not have the rank of its parent.
 const longestFirst = order.toSorted((a, b) => b.length - a.length);
 const rankOf = (file) => order.indexOf(longestFirst.find((folder) => file.startsWith(folder)));

@@ -2,18 +2,21 @@ import diff from 'microdiff';
 import { withSortedPorts } from '../../domain/model/ports.ts';
 import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/common/printable.ts';
+import { isPublicLabel } from '../../domain/spec/labels/public.ts';
 
 const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 
 /** The fields whose text may be shown. Any other may hold a secret, because Compose interpolates variables into any text. */
-const harmless =
-  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config|Labels\.natswarm\.(?!update\.check|scale\.url|backup\.)|Labels\.com\.docker\.stack\.)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
+const harmlessFields =
+  /^(?:Mode|EndpointSpec|(?:Update|Rollback)Config)|^TaskTemplate\.(?:Placement|Resources|RestartPolicy|Networks\.[^.]+$|ContainerSpec\.(?:Image|Secrets|Configs|Mounts\.\d+\.(?:Type|Source|Target)$))/;
+
+const isHarmless = (path: readonly (string | number)[]): boolean =>
+  path[0] === 'Labels' ? isPublicLabel(String(path[1])) : harmlessFields.test(path.join('.'));
 
 /** Reports whether a field's values may contain a secret, which must not appear in a CI log. */
 const isMasked = (path: readonly (string | number)[], values: readonly unknown[]): boolean =>
   path.includes('Env') ||
-  (!harmless.test(path.join('.')) &&
-    values.some((one) => typeof one === 'string' || typeof one === 'object'));
+  (!isHarmless(path) && values.some((one) => typeof one === 'string' || typeof one === 'object'));
 
 interface DiffOptions {
   readonly valueLengthMax: number;

@@ -8,7 +8,7 @@ import {
   slotOf,
   targetsNamed,
 } from './selection.ts';
-import { stoppedAt } from './stopped.ts';
+import { stoppedAt } from '../../domain/monitoring/logs/stopped.ts';
 import {
   type ApiNode,
   type ApiService,

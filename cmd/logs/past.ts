@@ -2,7 +2,7 @@ import { showStatus, showWarning } from '../../client/progress.ts';
 import { lineTimeAt, merged, skipping, type TaskLine } from '../../domain/monitoring/logs/merge.ts';
 import { nodeUnavailableText } from '../../domain/monitoring/logs/notices.ts';
 import type { SeenLines } from '../../domain/monitoring/logs/seen.ts';
-import { skewMs } from './stopped.ts';
+import { skewMs } from '../../domain/monitoring/logs/stopped.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { Queue } from '../../lib/async.ts';
 import { endOf, hasEnded, hasLog, type LogTask } from './catalog.ts';

@@ -7,7 +7,7 @@ import { failedCheckOf } from '../../compose/submit/health-output.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { lineTime, lineTimeAt, type TaskLine } from '../../domain/monitoring/logs/merge.ts';
 import { nodeUnavailableText } from '../../domain/monitoring/logs/notices.ts';
-import { skewMs } from './stopped.ts';
+import { skewMs } from '../../domain/monitoring/logs/stopped.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { HttpError, ifNotFound } from '../../lib/http-error.ts';

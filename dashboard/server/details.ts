@@ -6,6 +6,7 @@ import type { Labels } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { scaleLabels } from '../../domain/spec/labels/scale.ts';
+import { isPublicLabel } from '../../domain/spec/labels/public.ts';
 import type { DockerFile, DockerNetwork, DockerNode, DockerService, DockerTask } from './docker.ts';
 import type {
   FileRow,
@@ -28,13 +29,11 @@ export interface Texts {
   readonly hasLogs: boolean;
 }
 
-/** The labels whose values are shown. Others may contain passwords, for example those of proxies. */
-const openLabels = /^(?:com\.docker\.stack|natswarm)\./;
-
+/** Returns the labels by name. Only public ones have their values, because others may contain passwords, for example those of proxies. */
 export const labelRows = (labels: Labels = {}): readonly LabelRow[] =>
   Object.keys(labels)
     .sort()
-    .map((name) => (openLabels.test(name) ? { name, value: labels[name] ?? '' } : { name }));
+    .map((name) => (isPublicLabel(name) ? { name, value: labels[name] ?? '' } : { name }));
 
 const amounts = ({ NanoCPUs = 0, MemoryBytes = 0 } = {}) => ({
   ...(NanoCPUs > 0 && { cpus: NanoCPUs / 1e9 }),

@@ -14,7 +14,7 @@ const [rounds, pollsPerRound] = [5, 100];
 const listOf = (noun: string): string =>
   `${filtered(`/v1.51/${noun}`, { label: [`${stackLabel}=shop`] })}&status=true`;
 const polls = {
-  health: ['/natswarm/service-health?stack=shop'],
+  health: ['/natswarm/health?stack=shop'],
   lists: [listOf('services'), listOf('tasks')],
 } as const;
 

@@ -4,7 +4,8 @@ import { expect, test } from '@jest/globals';
 import { build } from 'esbuild';
 import { projectRoot } from '../support/project-files.ts';
 
-const tooNew = /\.(?:getOrInsert\w*|fromBase64|toBase64|fromHex|toHex)\(|\busing \w+ =/g;
+const tooNew =
+  /\.(?:getOrInsert\w*|toBase64|toHex)\(|Uint8Array\.from(?:Base64|Hex)|\busing \w+ =/g;
 
 test.each(['dashboard/ui/main.tsx', 'sdk/browser.ts'])(
   '%s uses nothing that the oldest supported browsers lack',

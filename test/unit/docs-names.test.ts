@@ -177,7 +177,7 @@ describe('commands and flags', () => {
 
 describe('labels', () => {
   const read = projectFiles
-    .filter((file) => /^domain\/(?:spec|network)\//.test(file))
+    .filter((file) => /^domain\/(?:spec|orchestration\/network)\//.test(file))
     .flatMap((file) => matchesOf(readProjectFile(file), /'(natswarm\.[a-z][a-z.-]*[a-z])'/g));
   const set = read.filter((name) => name.startsWith('natswarm.network'));
 

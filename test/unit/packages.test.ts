@@ -83,7 +83,7 @@ test('every package that runs has one exact version, except xstate, which applic
 
 test('only what the SDK imports is installed with natswarm: its program has the rest in it', () => {
   expect(Object.keys(manifest.dependencies)).toEqual(
-    importsOf((file) => /^(sdk|supervisors|domain\/operations)\//.test(file)),
+    importsOf((file) => /^(sdk|supervisors|domain\/interface\/operations)\//.test(file)),
   );
 });
 

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
-import { Interruption } from '../../../client/interruption.ts';
+import type { Interruption } from '../../../client/interruption.ts';
 import { recordSeeds } from '../../../compose/check/stale-volumes.ts';
-import { StackApi } from '../../../compose/stack-api.ts';
+import type { StackApi } from '../../../compose/stack-api.ts';
 import type { ApplyOptions } from '../../../compose/submit/apply.ts';
 import { createBindSources } from '../../../compose/submit/bind-sources.ts';
 import { stackWarnings } from '../../../compose/translate/adapt.ts';

@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import { generalRemarks } from '../../../compose/check/pitfalls.ts';
 import { checkSeeds, type NewSeeds } from '../../../compose/check/stale-volumes.ts';
-import { StackApi } from '../../../compose/stack-api.ts';
+import type { StackApi } from '../../../compose/stack-api.ts';
 import { type Adapted, adaptProject } from '../../../compose/translate/adapt.ts';
 import { buildImages, type BuildInput, latestBuilds } from '../../../compose/translate/build.ts';
 import { type Build, builtServices, withBuiltImages } from '../../../compose/translate/images.ts';

@@ -116,7 +116,7 @@ export const objectOperations = {
     summary: 'how well services and their replicas run, for programs that wait for them',
     permission: 'read',
     effect: 'read',
-    http: { route: 'GET /natswarm/service-health' },
+    http: { route: 'GET /natswarm/health' },
     request: {
       stack: takes(text, 'the services of this stack; by default, all services but jobs'),
       service: takes(text, 'the service with this ID or name, in place of a stack’s'),

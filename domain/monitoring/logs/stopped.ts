@@ -1,5 +1,5 @@
-import { hasEndedOnNode } from '../../domain/orchestration/sessions/ended.ts';
-import type { Task } from '../../domain/model/objects.ts';
+import { hasEndedOnNode } from '../../orchestration/sessions/ended.ts';
+import type { Task } from '../../model/objects.ts';
 
 /** The times of tasks and of their lines come from different clocks, which may differ by this much, ms. */
 export const skewMs = 60_000;
