@@ -45,6 +45,7 @@ function markedStale(route: string, object: unknown): unknown {
 /** Serves reads from this manager's last known state when no leader has responded. */
 export class LastState {
   readonly #routes: Routes;
+  /** For each connection that found no leader, until when its reads skip the wait for one. */
   readonly #until = new WeakMap<Socket, number>();
 
   /** @param routes the read routes to fall back to, built with `asLastKnown` */

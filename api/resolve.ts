@@ -16,6 +16,7 @@ export function findService(view: View, word: string): Service | undefined {
   if (exact !== undefined) return exact;
   const named = view.serviceByName(word);
   if (named?.spec.Name === word) return named;
+  // Names were looked up in the index above, so only ID prefixes are left to match.
   return pick('service', word, view.list('service'), () => false);
 }
 
@@ -33,6 +34,7 @@ export function findNode(view: View, word: string): Node | undefined {
   );
 }
 
+/** Finds a task by ID, full name or ID prefix. That includes "evidence": failed tasks that are kept beyond the task history. */
 export function findTask(view: View, word: string): Task | undefined {
   return (
     taskOrEvidence(view, word) ??

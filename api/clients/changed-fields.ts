@@ -2,7 +2,7 @@ import type { Cluster } from '../../domain/model/objects.ts';
 import { isRecord, sameData } from '../../domain/common/same-data.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 
-/** Fields of a spec whose own fields are listed instead. */
+/** Spec fields that only group others. A change inside them is listed by the inner name, such as `Image`. */
 const containers: ReadonlySet<string> = new Set(['TaskTemplate', 'ContainerSpec']);
 const namesMax = 20;
 
@@ -11,7 +11,7 @@ export function changedFields({ kind, before, after }: Applied): readonly string
   if (before === undefined || after === undefined) return [];
   const names = [...differingFields(specOf(before), specOf(after))];
   if (kind === 'cluster') names.push(...changedKeys(before, after));
-  // New content is a new version of the object, which replaces this one or has replaced it until a rollback.
+  // Rotating a secret or config creates a new object. On the old one, only `replacedBy` changes, which is reported as changed `Data`.
   const isDependency = kind === 'secret' || kind === 'config';
   if (isDependency && before.replacedBy !== after.replacedBy) names.push('Data');
   return names.slice(0, namesMax);

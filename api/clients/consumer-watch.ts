@@ -29,6 +29,7 @@ export async function watchConsumers(
   }
 }
 
+/** Updates one consumer's stalled mark in the state log. It writes only when the consumer becomes stalled or recovers. */
 async function check(
   { manager, wallNow }: ClientFrontOptions,
   missed: MissedEvents,

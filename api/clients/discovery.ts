@@ -45,6 +45,7 @@ export class Discovery {
   }
 
   respond({ subject, reply }: BusMessage): void {
+    // The subject is `$SRV.VERB[.SERVICE[.ID]]`. An omitted part addresses every service or instance.
     const [, verb = '', service = name, id = this.#options.nodeId] = subject.split('.');
     if (service !== name || id !== this.#options.nodeId) return;
     if (verb === 'PING') reply?.(this.#head('ping'));

@@ -7,7 +7,7 @@ import type { View } from '../../domain/store/view.ts';
 import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';
 import { changedFields } from './changed-fields.ts';
 
-/** An event with its position in the state log. */
+/** An event with its position in the state log: the log's `generation`, the record's `index`, and its `part` within that record. */
 export interface PlacedEvent extends BusEvent, PlacedChange {
   readonly generation: number;
 }
@@ -37,7 +37,10 @@ export interface EventPage {
   readonly isMore: boolean;
 }
 
-/** Returns a function that finds the cause of each change, called in the order of the changes: a record may have thousands of both. */
+/**
+ * Returns a function that finds the cause of a change: the command that made it, and who sent that. Each cause covers `count` changes from
+ * `first` on. Call it with ascending `part`s: it scans the causes only once, because a record may have thousands of both.
+ */
 function causeFinder(causes: readonly Cause[]): (part: number) => Cause | undefined {
   let next = 0;
   return (part) => {
@@ -76,7 +79,7 @@ export class EventFeed {
   }
 
   /**
-   * Returns the events of one record, committed at `at`.
+   * Converts the changes of one record, committed at `at`, to events, buffers them and returns them.
    * @param view the state after the record, for the tasks of lost nodes
    */
   take(
@@ -100,6 +103,7 @@ export class EventFeed {
       events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;
     for (const event of events) this.#events.push(event);
+    // The buffer is trimmed only at twice its retained size, so that it is not copied for every record.
     if (this.#events.length <= 2 * limits.clientEventsRetained) return events;
     const dropped = this.#events.length - limits.clientEventsRetained;
     this.#from = this.#events[dropped - 1]?.index ?? this.#from;

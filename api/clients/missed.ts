@@ -76,6 +76,7 @@ export class MissedEvents {
     reply?.(client && (await this.#localPage(client, plainFields(request) ?? {})));
   }
 
+  /** Returns this manager's page, unless it has a gap (`isWhole` is false): another manager may still have the older events. */
   async #page(client: Client, request: MissedRequest): Promise<PastPage> {
     const own = await this.#localPage(client, request);
     return own.isWhole ? own : this.#bestPageOfManagers(own, client, request);
@@ -95,6 +96,7 @@ export class MissedEvents {
     const body = { client: client.id, allow: client.spec.Allow, asked: request };
     const known = [own];
     const silent: Node[] = [];
+    /** Rejects unless the manager has a page without a gap, so that `Promise.any` goes on waiting for the others. */
     const whole = async (other: Node): Promise<PastPage> => {
       const response = await bus
         .request(subjects.manager(other.id, 'missed'), body, managerTimeoutMs)
@@ -126,6 +128,7 @@ export class MissedEvents {
     return this.#read(from, (event) => event.at >= sinceMs && isWanted(event));
   }
 
+  /** Reads one page from memory, or from the archive if `from` is older. The archive is searched until an event matches or time is up. */
   async #read(from: RecordPlace, accepts: (event: PlacedEvent) => boolean): Promise<PastPage> {
     const { archive, clock } = this.#options;
     const end = clock.now() + searchTimeoutMs;

@@ -55,6 +55,7 @@ interface OperationResponse {
   readonly isSent?: true;
 }
 
+/** The rate limits and open requests of one client certificate. */
 interface Sender {
   readonly stateWrites: TokenBucket;
   readonly renewals: TokenBucket;
@@ -171,6 +172,7 @@ export class ClientRequests {
     const { manager, api, clock } = this.#options;
     const view = manager.view();
     const cluster = view.cluster();
+    // Without a certificate signing request, the client only wants the current root certificates and bus addresses.
     if (request === undefined) {
       const Servers = [...view.managers()].flatMap((node) => node.manager?.bus ?? []);
       return { result: { Roots: cluster && trustedRootsPem(cluster), Servers }, index: view.index };
@@ -238,6 +240,7 @@ export class ClientRequests {
     const operation = name as BusOperation;
     // Long polls must not use up the client's limit of open requests.
     const mustNotWait = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
+    // With the inbox, another manager may respond to the client directly. It is withheld if warnings must be added to the response here.
     const connectionResponse = this.#runConnectionOperation(
       client,
       id,

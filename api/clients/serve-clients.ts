@@ -40,6 +40,7 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
   const logs = new LogRequests(options);
   const requests = new ClientRequests(options, missed, discovery, consumers, logs);
   background(watchConsumers(options, missed, scope.signal), log, 'consumers_not_watched');
+  /** Temporarily bans a client that keeps flooding the bus after `bounds` has refused its messages. */
   const cutOff = (id: string): void => {
     const client = clientOf(manager.view(), id)?.spec.Name ?? id;
     log('program_cut_off', { client, id, why: floodText, todo: floodTodo }, 'warn');
@@ -54,6 +55,7 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
   const ends = [
     () => scope.abort(),
     () => consumers.stop(),
+    // This lets the HTTP routes, such as the dashboard's, read this manager's event history.
     past.open((query) => missed.all(query)),
     bus.subscribe(subjects.clients, (message) => requests.handle(message), {
       queue,

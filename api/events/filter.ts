@@ -30,6 +30,7 @@ export function includesEvent(filters: Filters, event: SwarmEvent): boolean {
     filters.exact('type', type) &&
     isInScope(filters, 'swarm') &&
     objectKeys.every(isNamed) &&
+    // Swarm events are not matched by image, so an `image` filter accepts only the object's ID or an empty value.
     (filters.exact('image', id) || filters.exact('image', '')) &&
     filters.get('label').every((label) => hasLabel(event, label))
   );

@@ -105,6 +105,7 @@ export class EventStream {
     return `${this.#options.path}?${query.toString()}`;
   }
 
+  /** Relays the engine's live events for `forMs`, or until abort. The swarm's live events arrive meanwhile through `#push`. */
   async #live(forMs: number | undefined, signal: AbortSignal): Promise<void> {
     const { filters } = this.#options;
     const scope = forMs === undefined ? signal : firstToEnd([signal, timeoutSignal(forMs)]);

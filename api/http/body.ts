@@ -33,6 +33,7 @@ export function parseJson(body: Buffer): unknown {
   return firstValue(body.toString());
 }
 
+/** Parses the text as JSON. If that fails, it is scanned again to produce Go's error message, or to accept what Go accepts. */
 function firstValue(text: string): unknown {
   try {
     return JSON.parse(text) as unknown;

@@ -3,6 +3,7 @@ import { HttpError } from './errors.ts';
 
 const space = /[ \t\r\n]*/y;
 const number = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
+/** Also matches an incomplete number, such as `-` or `1.`. */
 const numberBegun = /-?(?:(?:0|[1-9][0-9]*)(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?)?/y;
 const plainText = /(?:(?!["\\])[ -\uffff])*/y;
 const escape = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
@@ -15,6 +16,7 @@ export function endOfFirstValue(text: string): number {
   return new Scanner(text).run();
 }
 
+/** What may come next. `…-or-end` follows an opening bracket; `next` follows a value, and means a comma or the closing bracket. */
 type Expecting = 'value' | 'value-or-end' | 'key' | 'key-or-end' | 'next';
 
 class Scanner {
@@ -110,6 +112,7 @@ class Scanner {
     }
   }
 
+  /** Skips a number. It is invalid if the lenient pattern reads further than the strict one, and Go reports the character after that. */
   #number(): void {
     const start = this.#at;
     this.#match(numberBegun);

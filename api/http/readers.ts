@@ -45,6 +45,7 @@ export class Readers {
     this.#disconnectSlowest();
   }
 
+  /** Counts data as unread by this client, and returns the bytes counted. */
   #hold(res: ServerResponse, data: Uint8Array | string): number {
     const size = typeof data === 'string' ? Buffer.byteLength(data) : data.length;
     if (res.destroyed) return 0;

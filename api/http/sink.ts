@@ -15,6 +15,7 @@ export class Sink {
   /** Writes data. Returns a promise if the client is behind, which the caller awaits before it writes more. */
   write(data: Uint8Array | string): Promise<void> | undefined {
     if (this.#res.destroyed || this.#readers.write(this.#res, data)) return this.#drained;
+    // The write itself may have disconnected this client as the slowest one.
     if (this.#res.destroyed) return this.#drained;
     this.#drained ??= new Promise((resolve) => {
       const done = (): void => {

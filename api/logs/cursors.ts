@@ -2,7 +2,7 @@ import type { LogPlace } from '../../domain/monitoring/logs/page.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { OpenLog } from './open-log.ts';
 
-/** An open log whose next line is the one after `place`. */
+/** An open log whose next line is the one after `place`. A place is a time, with a mark that identifies the line at that time. */
 export interface LogCursor {
   readonly taskId: string;
   readonly place: LogPlace;
@@ -13,7 +13,7 @@ export const cursorLimits = {
   /** The maximum for all clients together. Each cursor holds the lines that did not fit into a page, and one response of its node. */
   count: 64,
   idleMs: 10_000,
-  /** Distinct lines that a cursor counts while the log's time does not advance, as within a long line. */
+  /** How many line digests a cursor may remember. It needs them to tell apart lines with the same time, such as a long line's pieces. */
   digests: 10_000,
 } as const;
 
@@ -32,7 +32,10 @@ export class LogCursors {
     this.#closing = closing;
   }
 
-  /** Keeps the cursor, or closes its log if a limit is reached. Evicting another would leave readers that take turns without any. */
+  /**
+   * Keeps the cursor, or closes its log if a limit is reached. Older cursors are not evicted: with more readers than cursors, each would
+   * evict the one that is needed next.
+   */
   keep(cursor: LogCursor): void {
     const isFull = this.#timers.size >= cursorLimits.count;
     const isTooLarge = (cursor.place.counts?.size ?? 0) > cursorLimits.digests;

@@ -65,7 +65,7 @@ export class OpenLog {
 }
 
 async function* batchesOf(swarm: Swarm, reading: LogReading): AsyncGenerator<ReadLine[], void> {
-  // Data without a time counts for the next line, because a line keeps the node's whole response in memory.
+  // The size of skipped data is added to the next line's `bytes`, because a line keeps the node's whole response in memory.
   let bytes = 0;
   for await (const item of swarm.taskLogs(reading)) {
     if (!isLines(item)) continue;
@@ -73,7 +73,7 @@ async function* batchesOf(swarm: Swarm, reading: LogReading): AsyncGenerator<Rea
     for (const { stream, data } of item) {
       bytes += data.length;
       const time = timeOf(data) ?? '';
-      // The time becomes a place, and an invalid one would fail the next page of all tasks.
+      // Clients send the time back to continue the log, and an invalid one would fail the next page of all tasks.
       if (Number.isNaN(Date.parse(time))) continue;
       const digest = (): string => createHash('sha256').update(data).digest('hex').slice(0, 16);
       lines.push({ time, stream, data: data.subarray(time.length + 1), bytes, digest });

@@ -39,6 +39,7 @@ const space = 0x20;
 const taskIn = (details: string): string =>
   /(?:^|,)com\.docker\.swarm\.task\.id=(\w+)/.exec(details)?.[1] ?? '';
 
+/** Parses Docker's multiplexed stream. A frame's header has its type (1 stdout, 2 stderr, 3 daemon error) and, from byte 4, its size. */
 export class FramedPieces implements PieceParser {
   readonly isHolding = false;
   failure: string | undefined;
@@ -122,7 +123,7 @@ export class TerminalPieces implements PieceParser {
       this.#head = { task: this.#task ?? taskIn(details), time: lineTime(time) };
       at = index + all.length;
     }
-    // the data after the last line break may end with a part of the next head
+    // Text after the last line break is held back, because it may end with a part of the next head. At most one piece and one head wait.
     const end = Math.max(at, text.lastIndexOf('\n') + 1, text.length - pieceBytes - headLengthMax);
     this.#take(text.slice(at, end), pieces);
     this.#rest = text.slice(end);
@@ -136,6 +137,7 @@ export class TerminalPieces implements PieceParser {
     return pieces;
   }
 
+  /** Adds the text after the current head as a piece, up to its line break, and records a daemon error in it as `failure`. */
   #take(text: string, pieces: Piece[]): void {
     if (text === '') return;
     const lineEnd = text.indexOf('\n') + 1;

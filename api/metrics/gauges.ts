@@ -141,7 +141,7 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
     help: 'Size of each copy of a local volume; the active copy has the state live',
     of: ({ state }) =>
       (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
-        // a node may have several sets of replaced files
+        // A node may have several copies in the same state, such as replaced data. Their labels are equal, so their sizes are summed.
         [...Map.groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`).values()].flatMap(
           (same): Series => {
             const sizes = same.flatMap(({ Size }) => Size ?? []);

@@ -49,7 +49,7 @@ export class Metrics {
 
   /**
    * Returns the metrics text for one scrape.
-   * @param isOpen whether to use OpenMetrics' format instead of Prometheus' own
+   * @param isOpenMetrics whether to use OpenMetrics' format instead of Prometheus' own
    */
   async render(input: GaugeInput, isOpen: boolean): Promise<MetricsText> {
     const gaugeRegistry = new Registry();

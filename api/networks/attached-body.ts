@@ -34,9 +34,11 @@ function addressIn(own: unknown): string {
   return wanted.join(' ');
 }
 
+/** Reports whether a reference means this network: its name, a prefix of its swarm ID, or its ID in this node's engine (`here`). */
 const refersTo = (word: string, { id, name, here }: KnownNetwork): boolean =>
   word === name || (word !== '' && id.startsWith(word)) || here?.Id === word;
 
+/** Returns the networks of a create request with their settings. A connect request has a single `endpointconfig` instead. */
 const endpointsIn = (body: unknown): readonly (readonly [string, unknown])[] =>
   entriesOf(lowered(lowered(body)['networkingconfig'])['endpointsconfig']);
 
@@ -70,7 +72,10 @@ export function dnsIn(body: unknown): AttachRequest['dns'] {
   return Nameservers.length + Options.length > 0 ? { Nameservers, Options } : undefined;
 }
 
-/** Returns an existing container's own DNS servers, which follow its gateway in the list. They still apply after a reconnect. */
+/**
+ * Returns the DNS servers that the user gave an existing container, so that they still apply after a reconnect. In the container's list,
+ * they follow the gateway that natswarm has put first and recorded in a label.
+ */
 export function ownDnsOf(container: unknown): Pick<AttachRequest, 'dns'> {
   const gateway = lowered(lowered(lowered(container)['config'])['labels'])[dnsGatewayLabel];
   const dns = dnsIn(container);
@@ -84,6 +89,7 @@ export const perNetworkMacVersion = '1.44';
 /**
  * Returns the engine's create request for a container on swarm networks, with the assigned addresses and DNS settings.
  * @param version of the API that the body is for
+ * @param place what the swarm has assigned: the ID of the attachment, an endpoint on each of `networks`, and the DNS settings
  */
 export function createContainerBody(
   body: unknown,
@@ -93,7 +99,7 @@ export function createContainerBody(
 ): object {
   const fields = lowered(body);
   const host = lowered(fields['hostconfig']);
-  // the addresses are in the order in which they were requested
+  // The endpoints are keyed by the engine's network names, in the order of `networks`, so a reference maps to such a name by its position.
   const names = Object.keys(place.endpoints);
   const nameOf = (word: string): string =>
     names[networks.findIndex((network) => refersTo(word, network))] ?? word;

@@ -22,6 +22,7 @@ export async function clusterNetworksAmong(
   if (others.length === 0) return [];
   const known = await knownNetworks(deps);
   const { manager } = deps.swarm.local();
+  // A worker knows only the swarm networks that its containers use, so it assumes that an unknown name is one, and the leader decides.
   const unknown = (name: string): readonly KnownNetwork[] =>
     manager ? [] : [{ id: name, name, isOfCluster: true }];
   const found = new Set(others.flatMap((word) => known.find(word) ?? unknown(word)));

@@ -13,13 +13,16 @@ export interface KnownNetwork {
   readonly isOfCluster: boolean;
   /** The network in the cluster state. Absent on a node without the state. */
   readonly stored?: Network;
-  /** The network in this node's engine. The engine has a stand-in only for the swarm networks that local containers use. */
+  /**
+   * The network in this node's engine. For a swarm network this is its stand-in, the local network that implements it, which exists only
+   * where containers use it.
+   */
   readonly here?: NetworkResource;
   /** The engine's stand-ins for the network's other subnets. */
   readonly more?: readonly NetworkResource[];
 }
 
-/** Why the networks of a scope are unknown at the moment. */
+/** The errors with which loading the swarm's networks or the engine's has failed. */
 interface Missing {
   readonly swarm?: unknown;
   readonly local?: unknown;
@@ -100,6 +103,7 @@ function standInsOf(networks: readonly NetworkResource[]): StandIns {
     const id = clusterIdOf(network);
     if (id === undefined) continue;
     const { here, more = [] } = standIns.get(id) ?? {};
+    // The stand-in of the first subnet is labelled with the plain network ID. It becomes `here`, in whatever order the engine lists them.
     const isFirst = network.Labels?.[standInLabel] === id;
     if (here === undefined) standIns.set(id, { here: network });
     else if (isFirst) standIns.set(id, { here: network, more: [...more, here] });

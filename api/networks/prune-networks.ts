@@ -23,8 +23,9 @@ function pruneEngine({ engine }: Deps, filters: Filters): Promise<readonly strin
   return pruneEngineNetworks(engine, {
     ...valuesOf(filters, 'until'),
     ...valuesOf(filters, 'label'),
-    // Stand-ins for the cluster's networks stay. With labels of the user's, the engine would keep only networks that have all labels; a
-    // stand-in that is removed then has no containers, and is created again when needed.
+    // Stand-ins, the local networks that implement swarm networks, are excluded by their label. That label cannot be added to a user's
+    // `label!` filter, because the engine spares only networks that have all of its labels. A stand-in that is pruned then has no
+    // containers, and is created again when needed.
     'label!': filters.has('label!') ? filters.get('label!') : [standInLabel],
   });
 }

@@ -32,6 +32,7 @@ export const clientHandlers: Handlers = {
       Actors: standbyActorsOf(view, client),
     };
   },
+  /** Removes one of the client's consumers (durable event readers). */
   async 'client.forget'({ swarm }, { id, name }, caller) {
     const { id: client } = get(await swarm.read(), id);
     await swarm.command('consumer.remove', { client, name, ...withoutIdempotencyKey(caller) });
@@ -43,6 +44,7 @@ export const clientHandlers: Handlers = {
       ...withoutIdempotencyKey(caller),
     });
     const { id } = made as { readonly id: string };
+    // `Request` is the certificate signing request. If no certificate can be issued, the new client is removed again.
     return grantClient(deps, id, textOf(Request)).catch(async (error: unknown) => {
       await deps.swarm.command('client.remove', { id, ...withoutIdempotencyKey(caller) });
       throw error;

@@ -5,7 +5,7 @@ import { compareText } from '../../domain/common/ids.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { type Handlers, responseOf } from './handler.ts';
 
-/** No common ID has this length, so the dashboard can tell these names from those that programs choose. */
+/** The length of the hash in a job's name. No common ID has it, so the dashboard can tell these names from those that programs choose. */
 const hashLength = 26;
 
 const digestOf = (value: unknown): string =>

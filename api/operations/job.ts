@@ -48,6 +48,7 @@ export const jobHandlers: Handlers = {
       ].flat();
       return { ID, ...(all.length > 0 && { Warnings: all }) };
     } catch (error) {
+      // A concurrent request may have created the same job since the check above.
       if (clientFault(error).code !== 'AlreadyExists') throw error;
       const winner = sameJob(await deps.swarm.read(), Name, jobDigest);
       if (winner === undefined) throw error;
@@ -82,6 +83,7 @@ function canonical(value: unknown, path: readonly string[] = []): unknown {
 function sameJob(view: View, name: string, digest: string): { readonly ID: string } | undefined {
   const found = view.serviceByName(name);
   if (found === undefined) return undefined;
+  // A run is numbered by the service version that began it, so run 1 means that no update has restarted the job.
   if (found.jobDigest === digest && jobRunOf(found) === 1) return { ID: found.id };
   const how = found.jobDigest === digest ? 'and has been updated' : 'with another spec';
   const text = `service ${name} already exists ${how}: use another name, or remove it`;

@@ -39,13 +39,16 @@ export const maintenanceHandlers: Handlers = {
     });
   },
   'node.port-defaults': ({ engine }) => portDefaultsOf(engine),
+  /** Reports the services and data that depend on a node, and what prevents stopping it now. */
   async 'node.dependents'({ swarm, wallNow }, request) {
     const view = await swarm.read();
     const { id, status } = getNode(view, request.id);
     const present = (await swarm.inventories()).get(id);
     if (present === undefined && status.state === 'ready')
       throw daemonFault('Unavailable', `node ${request.id} does not list its volumes`);
+    // Tenants are the services that run on the node, or that their constraints confine to it.
     const tenants = tenantsOf(view, id);
+    // A replicated database or similar service may need its members on this node for its quorum.
     const ofMembers = obstacleOn(view, id, wallNow());
     const Obstacle = ofMembers ?? pausedUpdateAmong(view, tenants);
     const Warnings = warningsOn(view, id, wallNow());
@@ -73,12 +76,14 @@ export const maintenanceHandlers: Handlers = {
     await swarm.command('node.abandon', { id, ...withoutIdempotencyKey(caller) });
     return { ID: id };
   },
+  /** Starts moving tasks off a paused node, or cancels that. It can be repeated, and returns the services that are still moving. */
   async 'node.evacuate'({ swarm, wallNow }, request, caller) {
     const view = await swarm.read();
     const { id, spec } = getNode(view, request.id);
     if (spec.Availability === 'active' && !request.cancel)
       throw daemonFault('FailedPrecondition', `node ${request.id} is active: pause it first`);
     const { leaving, moving, obstacle } = evacuationOf(view, id, wallNow());
+    // `service.stay` ends an unfinished move, and leaves the remaining tasks where they are.
     if (request.cancel || obstacle !== undefined)
       for (const service of moving)
         await swarm.command('service.stay', { id: service.id, ...withoutIdempotencyKey(caller) });
@@ -86,6 +91,7 @@ export const maintenanceHandlers: Handlers = {
     if (obstacle !== undefined) throw daemonFault('FailedPrecondition', obstacle);
     for (const { service, tasks } of leaving) {
       const ids = tasks.slice(0, limits.movesMax).map((task) => task.id);
+      // No move is sent while an update or rollback of the service runs, or if an earlier move of these tasks has yet to start its update.
       const isMoving =
         isActive(service) ||
         ids.some((task) => service.moving?.includes(task) && !service.updateStatus);
@@ -97,6 +103,7 @@ export const maintenanceHandlers: Handlers = {
         });
     }
     const services = [...leaving.map(({ service }) => service), ...moving.filter(isActive)];
+    // The quorums are checked again; `true` marks this as the last check before the node stops.
     const Waiting = obstacleOn(view, id, wallNow(), true);
     return {
       Services: [...new Set(services.map((service) => service.spec.Name))],

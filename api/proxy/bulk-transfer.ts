@@ -55,6 +55,7 @@ class BulkTransfer {
   constructor(engine: EngineClient, req: IncomingMessage, client: Socket, refuse: Refuse) {
     this.#engine = engine;
     this.#refuse = refuse;
+    // The sockets and their pumps, which copy data from one to the other, refer to each other, so the pumps get the sockets lazily.
     const toEngine = (): Socket => this.#toEngine;
     const toClient = (): Socket => this.#toClient;
     const away = (): unknown => engine.unavailableError();
@@ -66,6 +67,7 @@ class BulkTransfer {
       path: engine.socketPath,
       onread: pump(toEngine, toClient, onResponse),
     });
+    // The client's connection is wrapped in a new socket that reads straight into the pump's buffer.
     this.#toClient = reread(client, body);
   }
 
@@ -80,6 +82,7 @@ class BulkTransfer {
     toClient.resume();
   }
 
+  /** Wraps a writer so that it ignores data after the transfer's end, and so that an exception fails the transfer with `asError`. */
   #guard(take: Write, asError: (error: unknown) => unknown): Write {
     return (data, sent) => {
       if (this.#isOver) return;
@@ -108,6 +111,7 @@ class BulkTransfer {
     if (this.#framing?.isDone === true) this.#finish();
   }
 
+  /** Handles the engine closing its connection. That is a regular end only after the head, and for a body without a declared length. */
   #onEnd(): void {
     if (this.#head === undefined && this.#framing === undefined) this.#finish();
     else this.#fail(this.#engine.unavailableError());
@@ -126,6 +130,7 @@ class BulkTransfer {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#toEngine.destroy();
+    // Once the response's head was forwarded, it is too late to send an error.
     if (this.#head === undefined) this.#toClient.destroy();
     else this.#refuse(this.#toClient, error);
   }

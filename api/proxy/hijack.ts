@@ -68,8 +68,9 @@ export async function takeOver(
   }
   if (client.destroyed) return;
   const { engine, path } = place;
-  // code that uses the connection itself does not read the socket's buffer
+  // The proxy reads the connection directly and bypasses the socket's buffer, so bytes that are already in it are taken out first.
   const first = Buffer.concat([head, unread(client)]);
+  // A stream that is cut, as by a lost tunnel to another node, is recorded, so that the client's request for the exit code fails.
   const beginStream = (): StreamWatch => ({
     isEndGenuine: () => !(engine instanceof RemoteEngine) || engine.isOutputComplete(),
     onEnd: deps.cutStreams.begin(plain),
@@ -78,6 +79,7 @@ export async function takeOver(
   else hijack(place, req, client, first, beginStream);
 }
 
+/** Sends the request to the engine. A protocol switch or a raw stream joins the two connections; any other response is relayed. */
 function hijack(
   { engine, path }: EnginePlace,
   req: IncomingMessage,
@@ -192,6 +194,7 @@ function join(
     engine.destroy();
     return;
   }
+  // A pump copies one direction through a reused buffer, and `reread` wraps a connection in a new socket that feeds its pump.
   const toEngine = pump(
     () => fromClient,
     () => fromEngine,

@@ -10,7 +10,7 @@ import { sendError } from '../http/reply.ts';
 /**
  * Forwards a request to the engine and its response to the client, streaming both ways, as builds, logs and image loads need. If either
  * side closes the connection, the other one is closed. `raw` is the path for the engine, and `body` is the request body if it has already
- * been read.
+ * been read. `mayReuse` allows a kept-alive connection to the engine, which is used only for requests that can safely be retried.
  */
 export function passThrough(
   deps: Pick<Deps, 'engine' | 'identity'>,
@@ -33,6 +33,7 @@ export function passThrough(
   const method = req.method ?? 'GET';
   const reuse = mayReuse && isRepeatable(method) && !hasBody(req);
   const toEngine = engine.open({ method, path, headers, reuse });
+  // In responses that list containers' networks, the engine's network IDs are replaced with the swarm's.
   const isEdited = namesNetworks(method, path);
   // By the next tick, the parser has seen all that arrived with the head.
   toEngine.on('response', (response) =>

@@ -58,6 +58,7 @@ async function withEngineNetworks(deps: Deps, text: string): Promise<string> {
   const known = await knownNetworks(deps);
   try {
     const words = Filters.parse(text).get('network');
+    // The engine implements a swarm network as one local network for each subnet: `here` and `more`.
     const ids = words.flatMap((word) => {
       const { here, more = [] } = known.find(word) ?? {};
       return here === undefined ? word : [here, ...more].map(({ Id }) => Id);
@@ -89,6 +90,7 @@ const truth: ReadonlyMap<string, boolean> = new Map([
   ['0', false],
 ]);
 
+/** Creates a container. If it uses swarm networks, the swarm first assigns its addresses, which are written into the engine's request. */
 async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   const { req, raw, version } = call;
   if (deps.swarm.local().state === 'inactive') return passThrough(deps, call);

@@ -78,7 +78,8 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
     const known = await knownNetworks(deps);
-    // Without even a last state, the lists of services and tasks fail, and Compose still needs the engine's networks.
+    // If swarm networks are wanted but the state is unreadable, throw, so that the router retries with the last known state. Without even
+    // that state, only a request with a `scope` filter fails: Compose still needs the engine's networks.
     const isIncomplete = known.lacksState && filters.exact('scope', 'swarm');
     if (isIncomplete && (filters.has('scope') || (await deps.swarm.lastState().catch(() => false))))
       known.requireState();
@@ -106,6 +107,10 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   },
 };
 
+/**
+ * Returns a network's list entry, from the cluster state (`stored`) or else from this node's engine (`here`). A worker knows a swarm
+ * network only by its stand-in, the local network that implements it.
+ */
 function shownInList({ isOfCluster, stored, here }: KnownNetwork) {
   if (stored !== undefined) return networkView(stored);
   if (here === undefined) return [];
@@ -153,6 +158,7 @@ async function predefinedNetwork({ swarm }: Deps, name: string): Promise<object 
   return cluster && predefinedNetworkView(name, cluster.meta.createdAt);
 }
 
+/** Returns a swarm network's inspect view, with this node's containers from the stand-ins of all its subnets (`here` and `more`). */
 async function inspectOfCluster(
   { swarm, engine }: Deps,
   { id, stored, here, more = [] }: KnownNetwork,
@@ -203,7 +209,7 @@ export async function requireFreeName(
   isForCluster: boolean,
 ): Promise<void> {
   const { all } = await knownNetworks(deps);
-  // engine and command refuse the names that every engine has, each with its own text
+  // `bridge`, `host` and `none` are left to the engine and to the leader, which refuse them with their own messages.
   const same = all.find((known) => known.name === name && known.isOfCluster !== isForCluster);
   if (same !== undefined && !builtin.has(same.name))
     throw new HttpError(409, `network with name ${same.name} already exists`);
@@ -272,6 +278,7 @@ async function createByPlugin(
     else if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
   }
   const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
+  // The new network reveals the plugin's scope. A global one needs the swarm, so it is removed, and the error says what prevented that.
   if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
     return { status: 201, body: made };
   await removeEngineNetwork(engine, made.Id);
@@ -338,6 +345,7 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
   // a stopped container exchanges its old addresses for the new ones
   if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
   const [name = network.name] = Object.keys(place.endpoints);
+  // The body may set a MAC address for this network, which older API versions do not support.
   const engineVersion = isBefore(version, perNetworkMacVersion) ? perNetworkMacVersion : version;
   const raw = `/v${engineVersion}/networks/${encodeURIComponent(name)}/connect`;
   return passThrough(deps, { ...call, raw }, Buffer.from(JSON.stringify(connectBody(json, place))));
@@ -370,7 +378,7 @@ async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
   });
   if (network === undefined || more === undefined)
     return passThrough(deps, here === undefined ? call : to(here.Id));
-  // the container is on one of its subnets
+  // The network has a stand-in for each of several subnets, so the request must name the one that the container is on.
   const json = await readJson(req);
   const own = connectedNetworkName(await containerIn(deps, json), network) ?? network.name;
   return passThrough(deps, to(encodeURIComponent(own)), Buffer.from(JSON.stringify(json)));

@@ -58,12 +58,14 @@ export const nodeActions: Omit<ObjectActions, 'create'> = {
       throw unknownObject('node', word);
     }
     const result = await swarm.command('node.update', { id: node.id, version, spec, ...caller });
+    // `node` is from before the update, so this may have been a promotion. Otherwise the wait returns at once.
     if (node.spec.Role === 'worker') await untilPromoted(swarm, node.id, signal);
     return okOrWarnings(result);
   },
 
   async remove({ swarm }, caller, word, signal, force = false) {
     const { id, spec, status } = getNode(await swarm.read(), word);
+    // The node may just have been demoted. It can be removed only once the state log works without it.
     if (spec.Role === 'worker' && (force || status.state !== 'ready'))
       await untilReleased(swarm, id, signal);
     return okOrWarnings(await swarm.command('node.remove', { id, force, ...caller }));

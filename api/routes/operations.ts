@@ -47,6 +47,7 @@ async function serve(
   };
 }
 
+/** Reports whether the JSON body holds the request's fields. If the binding names a `body`, the whole body is that one field instead. */
 const hasJsonFields = ({ route, body }: HttpBinding): boolean =>
   route.startsWith('POST') && body === undefined;
 
@@ -62,6 +63,7 @@ async function fieldsIn(
     // a route without fields takes any body
     const hasFields = Object.keys(request).some((field) => !(field in inPath));
     const json = await (hasFields ? readJson(req) : readJson(req).catch(() => undefined));
+    // A body that is not an object counts as empty, except where running with default fields could delete data.
     if (hasFields && effect === 'destroy' && json && !plainFields(json))
       throw new HttpError(400, 'the body must be a JSON object');
     return { ...fieldsOrNone(json), ...inPath };

@@ -75,9 +75,10 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
 };
 
 /**
- * Reports whether the dashboard's scale action or `docker service scale` sent this update. A scale to the current count has the same spec
- * as a request to resume an update, so it is recognized by its sender. Of the CLI's other commands, `service update` sends a credential or
- * names its source, and `stack deploy` builds a spec without the `Runtime` that an inspection shows.
+ * Reports whether the dashboard's scale action or `docker service scale` sent this update. Scaling to the current count sends the same
+ * spec as a request to resume an update, so only the sender tells them apart. The dashboard sets `natswarm-scale`. The CLI's command is
+ * found by exclusion: `service update` sends a registry credential or `registryAuthFrom`, and `stack deploy` builds its own spec, which
+ * lacks the `Runtime` field of an inspected one.
  */
 function isScaleCommand(call: RouteCall, spec: unknown): boolean {
   if (call.query.flag('natswarm-scale')) return true;
@@ -115,7 +116,7 @@ export async function withImages(
 ): Promise<{ spec: unknown; images?: readonly LocalImage[]; warnings: readonly string[] }> {
   const { warnings = [], ...images } = await resolveSpecImages(deps, spec, service?.spec);
   const image = service?.spec.TaskTemplate.ContainerSpec.Image;
-  // without a login, a local image may be meant
+  // Only with a registry login is the tag known to mean the registry's image. Without one, it may mean a local build.
   const mayKeep = isDeploy && image && loginFor(await deps.swarm.read(), image);
   const kept = mayKeep ? withPreservedDigest(spec, service?.spec) : undefined;
   return kept

@@ -18,6 +18,7 @@ export function stateLogRoutes({ swarm, identity }: Deps): Routes {
       const view = await swarm.read();
       const nodes = [...view.list('node')].filter(({ status }) => status.state === 'ready');
       const levels = nodes.map(({ description }) => levelOf(description));
+      // A feature level numbers what a natswarm version supports. `Level` is the cluster's; `CommonLevel` is lower if a ready node's is.
       const Level = levelOf(view.cluster());
       return ok({ Level, CommonLevel: Math.min(Level, ...levels) });
     },

@@ -29,6 +29,7 @@ export async function refreshEngineIdentity({ engine, identity }: Deps): Promise
     const headers = await pingHeaders(engine, signal);
     const before = identity.headers['Server'];
     identity.learn(headers);
+    // The minimum API version needs a second request, so it is read only the first time and when the engine's version has changed.
     if (identity.headers['Server'] === before && isKnown.has(identity)) return;
     isKnown.add(identity);
     identity.learnOldest(await oldestApiVersion(engine, signal));

@@ -50,8 +50,10 @@ async function importArchive(
 ): Promise<RouteReply> {
   const view = await swarm.read();
   const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
+  // `implicit` marks an import that a deploy makes on its own, as opposed to one that a user has requested.
   const [overwrite, implicit] = ['overwrite', 'implicit'].map((name) => query.get(name) === 'true');
   const body = { id, node, to, overwrite, implicit, ...withoutIdempotencyKey(caller) };
+  // The leader begins a transfer in the volume's record (`home`). The loop polls until the target accepts the data or the transfer ends.
   const result = (await swarm.command('home.import', body)) as { readonly id: string };
   for (; !closing.aborted; await pause(systemClock, 100, closing)) {
     const { transfer } = requireHome(await swarm.read(), id);
@@ -63,7 +65,7 @@ async function importArchive(
     if (!tunnel) continue;
     req.socket.once('close', () => tunnel.close());
     const sent = new AbortController();
-    // a target that has lost power does not close the tunnel
+    // A target that has lost power does not close the tunnel, so the upload also stops when the transfer is no longer in the record.
     const watch = async (): Promise<void> => {
       while (
         !sent.signal.aborted &&

@@ -91,11 +91,12 @@ async function update(
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
+  // The stopped containers of failed tasks that are kept for debugging would make the engine refuse, so they are removed first.
   await releaseVolume(deps, call.id);
   if (!hasClusterVolumes(deps, call)) return passThrough(deps, call);
   const force = call.query.flag('force');
   try {
-    // with `force`, a removal does not say whether there was such a volume
+    // A GET checks whether the engine has the volume, because a removal with `force` succeeds either way.
     await deps.engine.forward(call.raw);
     return passThrough(deps, call);
   } catch (error) {

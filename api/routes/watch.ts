@@ -35,6 +35,7 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
       await swarm.read();
       return ok(await readPast(pastQueryOf(call)));
     },
+    // Reconstructs the state at an earlier time from the event history.
     'GET /natswarm/past': (call) => {
       const at = wholeNumber('at', call.query.get('at'));
       return onCopy(call, async (view, rest) => {
@@ -49,6 +50,7 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
       await turns.next();
       return ok(whyOf(task, view, wallNow()));
     },
+    // Shows what a command would do, by running it on a copy of the state.
     'POST /natswarm/preview': async (call) => {
       const { command, body } = fieldsOrNone(await readJson(call.req));
       return onCopy(call, (view, rest) => {
@@ -65,6 +67,7 @@ async function readPast(query: PastEventsQuery): Promise<PastPage> {
   return page;
 }
 
+/** A computation on the state. It awaits `rest` regularly, which yields the CPU, and throws if the client has disconnected. */
 type Work = (view: View, rest: () => Promise<void>) => Promise<object>;
 
 /** Returns a function that runs work on a copy of the state, with limits for memory and CPU time. */
@@ -140,6 +143,7 @@ const wholeNumber = (name: string, text: string): number => {
   throw new HttpError(400, `invalid value for ${name}: "${text.slice(0, 100)}"`);
 };
 
+/** Returns the position from which a reconnecting client wants to continue, or undefined for a new client. */
 function placeIn({ query }: RouteCall): Place | undefined {
   const after = query.get('after');
   if (after === '') return undefined;

@@ -30,8 +30,10 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const { id, copies, transfer, lastTransfer, verification: { request, last } = {} } = home;
   const verifier = verifierOf(view, home);
   const lastBackupAt = lastBackupOf(home);
+  // `homesOf` and `isHome` select the copies that tasks are tied to, as opposed to leftover or incoming ones.
   const outdated = homesOf(home).filter(isOutdatedCopy);
-  // A spare is a second Docker volume with incoming or replaced data. Hide those that are about to be deleted and hold nothing of value.
+  // A copy with its own `volume` is a spare: a second Docker volume with incoming or replaced data. It is hidden if it holds nothing of
+  // value and is about to be deleted, which `proof: 'none'` says: no other copy has to be confirmed first.
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,

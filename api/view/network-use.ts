@@ -18,7 +18,11 @@ export function standInView(network: NetworkResource): NetworkResource {
   return { ...network, Id: networkOfStandIn(id), Scope: 'swarm', Driver, Options: {}, Labels };
 }
 
-/** Returns a network's inspect view, with its containers on this node, its peer nodes and, if verbose, the services that use it. */
+/**
+ * Returns a network's inspect view, with its containers on this node, its peer nodes and, if verbose, the services that use it.
+ * @param here the network in this node's engine, if it has it
+ * @param rows the network's endpoint table, with a row for each of its nodes, services and tasks
+ */
 export function inspectedNetwork(
   network: Network,
   here: NetworkResource | undefined,

@@ -92,6 +92,7 @@ function asOverlay(plugin: unknown): object {
   const [first, ...more] = readPluginNetwork(plugin).ranges;
   return { ...first, more };
 }
+/** Returns a network's allocated subnets, whether the overlay driver or a plugin provides it. */
 const allocated = ({ overlay, plugin }: Network): unknown =>
   plugin === undefined ? overlay : asOverlay(plugin);
 
