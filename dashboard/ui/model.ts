@@ -1,4 +1,7 @@
-/** The page's data as signals; components that read one are rendered again when it changes. */
+/**
+ * The dashboard's data as signals; components that read one are rendered again when it changes.
+ * The number of a node or service is its index in the state's arrays.
+ */
 
 import { computed, effect, signal } from '@preact/signals';
 import type { Access, PastEvent, ProblemRow } from '../model/protocol.ts';
@@ -19,6 +22,7 @@ export const access = signal<Access>({ kind: 'access', mayWrite: false, hasLogs:
 export const present = signal<State | undefined>(undefined);
 /** The state at `address.at`, once it is reconstructed. */
 export const past = signal<State | undefined>(undefined);
+/** The parsed URL fragment: the open `view`, the map's grouping (`by`), and the past time that is shown (`at`), if any. */
 export const address = signal<Address>(parseAddress(location.hash));
 /** The manager's clock, ms; updated every second. */
 export const now = signal(Date.now());
@@ -41,13 +45,16 @@ export const isStale = computed(
   () => age.value !== undefined && (age.value > STALE_MS || connection.value.kind !== 'live'),
 );
 export const isPast = computed(() => address.value.at !== undefined);
+/** The state that the views render: the present one, or the selected past one. */
 export const shown = computed(() => (isPast.value ? past.value : present.value));
 /** The time of the shown state; ages are relative to it. */
 export const shownAt = computed(() => address.value.at ?? now.value);
 /** The shown time, rounded down to 10 s, for values that need no exact time. */
 export const coarseTime = computed(() => Math.floor(shownAt.value / 10_000) * 10_000);
 
+/** The tasks that the map shows, one per cell. */
 export const cells = computed(() => shown.value?.cells);
+/** The count of running tasks, by the service's number. */
 export const running = computed(() => (cells.value ? countRunning(cells.value) : []));
 
 /** Returns a node's current name, or its ID if it was removed. */
@@ -56,6 +63,7 @@ export const nodeName = (id: string): string => {
   return nodes[numberOf(nodes, id)]?.name ?? id;
 };
 
+/** The keys are joined into one string, so that setting the same keys again renders nothing. */
 const mutedKeys = signal('');
 /** Keys of the muted problems. A problem that changes gets another key. Nothing is muted in the past. */
 export const muted = computed(
@@ -71,17 +79,23 @@ const setMutes = (change: (mutes: Mutes) => Mutes): void => showMutes(changeMute
 /** Ends the mutes of problems that have ended. */
 export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));
 
+/**
+ * Mutes or unmutes a problem. A mute stores when the problem was last seen. That must not be before the problem began (`since`), even if
+ * `now` lags, or the problem would count as a new one and lose its mute.
+ */
 export const toggleMuted = ({ key, since = 0 }: ProblemRow): void =>
   setMutes((mutes) => {
     const { [key]: _, ...others } = mutes;
     return muted.value.has(key) ? others : { ...others, [key]: Math.max(since, now.value) };
   });
 
+/** The problems that need an operator's attention. The protocol calls them `troubles`. */
 export const problems = computed(() => shown.value?.troubles ?? []);
 
-/** The problems and the notices. */
+/** The problems and the notices, which are conditions that are often intended. */
 export const findings = computed(() => [...problems.value, ...(shown.value?.notices ?? [])]);
 
+/** The summary of the swarm's health. */
 export const verdict = computed(() => {
   const { at } = address.value;
   const seen = {
@@ -133,7 +147,7 @@ export const mutedNodes = computed(
 
 const SAMPLES_MAX = 360;
 
-/** Keeps load samples of the last hour, for small swarms. */
+/** Adds the nodes' new load samples to `history`, for the map's CPU and memory charts. Swarms of more than 12 nodes get no history. */
 export function keepLoad(state: State): void {
   if (state.load.size === 0 || state.load.size > 12) return;
   const next = new Map(history.value);
@@ -144,7 +158,7 @@ export function keepLoad(state: State): void {
   history.value = next;
 }
 
-/** Takes a token out of the address at once. A URL with only a token leaves the view as it is. */
+/** Reads the URL fragment into `address`. An access token in it is removed at once. A URL with only a token leaves the view as it is. */
 function readAddress(): void {
   const entered = tokenIn(location.hash);
   if (entered === undefined || !location.hash.startsWith('#token='))

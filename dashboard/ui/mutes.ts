@@ -9,11 +9,12 @@ export type Mutes = Readonly<Record<string, number>>;
 
 /**
  * Returns the mutes whose problems still last. A problem that began after it was last seen is a new one: the muted one has ended while
- * no page was watching. A restart loop that is not listed may only be in a longer run, so its mute waits a day for its return.
+ * no page was watching. A restart loop drops off the list whenever its task stays up a little longer, so its mute is kept for a day.
  */
 export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
   Object.fromEntries(
     Object.entries(mutes).flatMap(([key, seenAt]) => {
+      // The mutes come unchecked from `localStorage`.
       if (typeof seenAt !== 'number') return [];
       const problem = troubles.find((one) => one.key === key);
       if (problem) return (problem.since ?? 0) <= seenAt ? [[key, Math.max(seenAt, at)]] : [];

@@ -6,6 +6,7 @@ import { numberOf } from '../model/state.ts';
 import { inOrder, shortName } from '../model/tally.ts';
 import { formatNumber, many } from '../model/words.ts';
 
+/** Renders a network with the services that are attached to it. Its settings are available only for the present state. */
 export function Network({ id }: { readonly id: string }) {
   const state = shown.value;
   const network = state?.networks[numberOf(state.networks, id)];

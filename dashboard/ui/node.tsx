@@ -18,11 +18,13 @@ import { cellName, doesRun } from '../model/tally.ts';
 import { signOf } from '../model/verdict.ts';
 import { bytes, duration, labelText, many, percent } from '../model/words.ts';
 
+/** Renders a node: its problems, actions, tasks, usage and hardware. Its `number` is its index in the state's arrays. */
 export function Node({ id }: { readonly id: string }) {
   const state = shown.value;
   const number = state ? numberOf(state.nodes, id) : -1;
   const node = state?.nodes[number];
   const path = node && !isPast.value ? `nodes/${encodeURIComponent(node.id)}` : undefined;
+  // The details are requested again whenever one of these values changes.
   const revision = `${node?.state} ${node?.availability} ${node?.manager} ${node?.stopping}`;
   const { data: details, error } = useFetch<NodeDetails>(path, revision);
   if (!state) return null;
@@ -57,7 +59,7 @@ export function Node({ id }: { readonly id: string }) {
 
 const SHOWN = 60;
 
-/** Renders the tasks whose containers may still run although their slots have moved on. A past state has only their count. */
+/** Renders the tasks that were told to stop and have not stopped yet. A past state has only their count. */
 function Stopping(props: { readonly count: number; readonly details: NodeDetails | undefined }) {
   const { count, details } = props;
   const tasks = (details?.tasks ?? []).filter(
@@ -83,11 +85,12 @@ function Stopping(props: { readonly count: number; readonly details: NodeDetails
   );
 }
 
-/** Renders the node's tasks, or its former ones with the nodes where they run instead. */
+/** Renders the node's tasks, those that do not run first. For a node that is down, it shows where each task's replacement runs. */
 function Tasks(props: { readonly number: number; readonly node: PageNode; readonly state: State }) {
   const { number, node, state } = props;
   const isOpen = useSignal(false);
   const { cells, services } = state;
+  // A cell is the index of one task in the parallel arrays of `cells`. An unused cell has the service -1.
   const own = cells.node.flatMap((at, cell) =>
     at === number && (cells.service[cell] ?? -1) >= 0 ? [cell] : [],
   );
@@ -136,9 +139,10 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
   );
 }
 
+/** Indexed by `cellState`. The first three are a running task, and one that runs the new or the old version during an update. */
 const stateWords = ['running', 'running', 'running', 'starting', 'pending', 'failed'];
 
-/** Describes where a lost task's slot currently runs. */
+/** Describes the replacement of a task whose node is down (`lost`): the other task in the same slot of its service. */
 function placeNow({ cells, services, nodes }: State, cell: number): string {
   const service = cells.service[cell] ?? -1;
   if (services[service]?.mode === 'global') return 'restarts when the node is back';

@@ -119,6 +119,7 @@ function ProblemItem({ problem, state }: { readonly problem: ProblemRow; readonl
 /** Renders the progress of an update. Starting tasks do not count as updated yet. */
 export function Progress(props: { readonly number: number; readonly state: State }) {
   const { cells } = props.state;
+  // Each cell is one task. `lost` tasks were on a node that is down, and `next` tasks run the new version.
   const own = cellsOf(cells, props.number).filter((cell) => cells.state[cell] !== cellState.lost);
   const done = own.filter((cell) => cells.state[cell] === cellState.next).length;
   const starting = own.filter((cell) => cells.state[cell] === cellState.starts);
@@ -139,6 +140,7 @@ export function Progress(props: { readonly number: number; readonly state: State
   );
 }
 
+/** Describes a running update or rollback: by the old and the new image tag, if the image changes. */
 export function updateText({ image, update }: PageService): string {
   const isBack = update?.state.startsWith('rollback') === true;
   if (update?.from === undefined) return isBack ? 'is being rolled back' : 'is being updated';
@@ -165,7 +167,10 @@ function Update(props: {
   );
 }
 
-/** Returns a service's symbol for a problem. One shortage may cover several services, of which only some are down. */
+/**
+ * Returns a service's symbol for a problem. One problem of missing replicas (`service-short`) may cover several services.
+ * Those that still have a running task get the pending symbol, and the others the failed one.
+ */
 function signOfService(number: number, problem: ProblemRow): Kind {
   if (problem.kind !== 'service-short') return signOfProblem(problem);
   return running.value[number] ? 'waits' : 'failed';
@@ -204,6 +209,7 @@ function Services({
 /** Formats the time of a next run, with the date only if it is more than a day ahead. */
 const next = (at: number, now: number): string => (at - now < DAY ? clock(at) : moment(at, now));
 
+/** Renders a service's row. `isFirst` marks the first row of a stack. `service.jobs` is set for a job template, and counts its jobs. */
 function Service(props: {
   readonly number: number;
   readonly service: PageService;
@@ -213,6 +219,7 @@ function Service(props: {
   const { number, service, isFirst } = props;
   const count = running.value[number] ?? 0;
   const isShort = !isJob(service) && count < service.wanted;
+  // A problem's symbol comes first, then the one for an update (`next`), then the one for replicas that are still starting.
   const sign =
     props.sign ?? (isUpdating(service) ? 'next' : isShort && !isPast.value ? 'starts' : undefined);
   const href = hrefOf({ kind: 'service', id: service.id });

@@ -32,6 +32,7 @@ export const Title = (props: { readonly name: string; readonly children: Compone
   </header>
 );
 
+/** Renders a list of names and values. It leaves out the rows whose value is undefined, '' or false. */
 export function Facts({
   facts,
 }: {

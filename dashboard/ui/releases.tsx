@@ -22,13 +22,14 @@ export const Stack = ({ name }: { readonly name: string }) => (
 
 /** Renders each stack's current release with a collapsed history. With `only`, it renders that stack's history expanded. */
 export function Releases({ only }: { readonly only?: string }) {
-  // A release that begins or fails changes the problems.
+  // The list is requested again when the stacks' problems change, as they do when a release begins or fails.
   const revision = findings.value.map(({ key, stack }) => (stack ? key : '')).join('');
   const { data = [], error } = useFetch<ResponseOf<'release.list'>>(
     isPast.value ? undefined : 'releases',
     revision,
   );
   if (error !== undefined) return <Unknown what="Releases" error={error} />;
+  // A stack that has a history but no services was removed. Drift is what has changed in a stack since its current release.
   const stacks = new Set(shown.value?.services.map((service) => service?.stack));
   const histories = data.filter(({ ID }) => only === undefined || ID === only);
   return histories.map(({ ID, Current, Drift, Releases: releases }) => (

@@ -22,6 +22,7 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
   const { data: task } = useFetch<PageTask>(taskId && `tasks/${taskId}`);
   const state = present.value;
   const found = state ? find(words.value, state, { files, task }, now.value) : [];
+  // Without a match, the default has neither a view nor a time, so Enter only closes the dialog.
   const open = ({ view, at }: Found | undefined = { kind: 'time', label: '', more: '' }): void => {
     dialog.current?.close();
     if (view) go({ view });

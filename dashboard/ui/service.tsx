@@ -48,7 +48,7 @@ export function Service({ id }: { readonly id: string }) {
   if (!state) return null;
   if (!service) return <Gone what="service" />;
   const ownProblems = problems.value.filter(({ services }) => services?.includes(number));
-  // A template's cells are the tasks of its jobs, which its details do not describe.
+  // `jobs` marks a job template. Its table shows the tasks of its dispatched jobs, which its own details do not describe.
   const taskDetails = service.jobs ? undefined : details;
   const rows = slotRows(state, number, taskDetails);
   const pending = rows.find(({ sign, task }) => sign === 'waits' && task !== undefined);
@@ -105,6 +105,7 @@ function revisionOf({ cells }: State, number: number, service: PageService): str
 }
 
 function subtitle(service: PageService, { cells }: State, number: number): string {
+  // Each cell is one task. The states up to `last` are those of running tasks.
   const count = cellsOf(cells, number).filter((cell) => (cells.state[cell] ?? 0) <= cellState.last);
   const kind = isJob(service)
     ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`

@@ -9,8 +9,10 @@ import { tagOf } from '../model/words.ts';
 export interface SlotRow {
   readonly key: string;
   readonly name: string;
+  /** The task's state, as a symbol and in words. */
   readonly sign: Sign;
   readonly words: string;
+  /** The image tag. */
   readonly tag: string;
   readonly since: number;
   readonly node: number;
@@ -26,9 +28,15 @@ export interface Previous {
   readonly words: string;
 }
 
+/** Indexed by `cellState`. The first three are a running task, and one that runs the new or the old version during an update. */
 const words = ['running', 'running', 'running', 'starting', 'pending', 'failed', 'node is down'];
 const BEFORE_MAX = 5;
 
+/**
+ * Returns a row for each of the service's cells. A cell is the index of one task in the parallel arrays of `state.cells`.
+ * @param number The service's index in `state.services`.
+ * @param details The task history. Without it, the rows lack task IDs, errors and earlier tasks.
+ */
 export function slotRows(
   state: State,
   number: number,
@@ -47,8 +55,11 @@ export function slotRows(
     const [newest, ...older] = tasks.get(isPerNode ? nodes[node]?.id : slot) ?? [];
     const host = nodes[node]?.name;
     const numbered = [shortName(service), slot || host].filter(Boolean).join('.');
+    // `last`: the task still runs the version from before the update.
     const old = of === cellState.last ? service.update?.from : undefined;
     return {
+      // The slot alone is not unique for a global service (slot 0), or for a task on a node that is down (`lost`) and its replacement.
+      // The jobs of a template (`service.jobs`) all have the same slots.
       key: service.jobs ? String(cell) : `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
       name: (isPerNode && host) || numbered,
       sign: signOf[of] ?? 'runs',

@@ -55,9 +55,11 @@ export function WhyPending(props: { readonly task: string; readonly revision: st
 
 type Refused = Why['filters'][number]['nodes'];
 
+/** Sorts the nodes by how much they are short of (`missing`). Those without such an amount come last. */
 const nearestFirst = (nodes: Refused): Refused =>
   nodes.toSorted((a, b) => (a.missing ?? Infinity) - (b.missing ?? Infinity));
 
+/** Returns the map's note for each node, by its index. `isNearest` marks the nodes that fit, and the closest one for each reason. */
 function notesOf({ filters, fits }: Why): ReadonlyMap<number, Note> {
   const nodes = present.value?.nodes ?? [];
   const found = new Map<number, Note>();

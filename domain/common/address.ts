@@ -1,6 +1,7 @@
 /** An IP address as 16 bytes; IPv4 in its IPv6-mapped form, so that both spellings of one address are equal. */
 export type Address = readonly number[];
 
+/** The first 12 bytes of an IPv4-mapped address (`::ffff:0:0/96`). */
 const mapped = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
 /** Parses an IPv4 or IPv6 address, or returns undefined if it is invalid. Zones (`%eth0`) are not supported. */
@@ -15,6 +16,7 @@ export function parseAddress(text: string): Address | undefined {
   const tail = halves.length === 2 ? parseGroups(halves[1] ?? '') : [];
   if (head === undefined || tail === undefined) return undefined;
   const missing = 16 - head.length - tail.length;
+  // `::` must stand for at least one group of two bytes. Without it, all 16 bytes must be there.
   if (halves.length === 2 ? missing < 2 : missing !== 0) return undefined;
   return [...head, ...Array<number>(missing).fill(0), ...tail];
 }
@@ -42,6 +44,7 @@ export function parseNetwork(cidr: string): AddressBlock | undefined {
 
 export const contains = (network: AddressBlock, address: Address): boolean =>
   network.address.every((byte, i) => {
+    // The bits of this byte that belong to the prefix.
     const mask = 0xff & (0xff00 >> Math.min(8, Math.max(0, network.bits - i * 8)));
     return (byte & mask) === ((address[i] ?? 0) & mask);
   });

@@ -56,7 +56,7 @@ export const limits = {
   memberWaitMs: 300_000,
   /** How long a member of a replicated database keeps running while its health check fails. */
   unhealthyGraceMs: 300_000,
-  /** A node that returns reports within this time what has become of its containers. */
+  /** The time that a node has after reconnecting to report what has become of its containers, ms. */
   findingMs: 10_000,
   /** The time within which the leader determines when the update window opens, after an update has begun. */
   windowKnownMs: 1_000,

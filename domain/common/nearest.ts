@@ -12,7 +12,7 @@ function distance(a: string, b: string): number {
   return row[b.length] ?? 0;
 }
 
-/** Finds the word that was probably meant, ignoring case; undefined if none is similar. */
+/** Finds the word that was probably meant, ignoring case; undefined if none is within `maxEdits` single-character edits. */
 export function nearest(
   word: string,
   words: readonly string[],

@@ -94,6 +94,8 @@ export function unmovableData(
         : [];
     }),
   );
+  // A move takes only a volume's home (the copy that tasks use). That leaves other copies, the anonymous volumes of removed services,
+  // and directories that nothing mounts. A `moved` copy is harmless, because its data is on another node already.
   const copies = [...view.list('home')].flatMap((home) =>
     home.copies
       .filter((copy) => copy.nodeId === nodeId && holdsData(copy) && copy.state !== 'moved')
@@ -117,6 +119,7 @@ export function unmovableData(
   const others = [...present].flatMap(([name, isShared]) =>
     isShared || known.has(name) ? [] : { name, reason: 'a volume that the swarm does not track' },
   );
+  // An anonymous volume may get its name only when its present container ends, and cannot be moved before.
   const unnamed = volumesOn(view, nodeId).flatMap((name) => {
     const problem = unnamedProblem(view, name, nodeId);
     return problem ? { name, reason: `this one needs no copy or --abandon, but ${problem}` } : [];

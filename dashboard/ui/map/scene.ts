@@ -1,12 +1,17 @@
-/** Everything that the map shows. */
+/**
+ * The input for drawing the dashboard's map, which shows tasks as cells in rows.
+ * The number of a node, service or cell is its index in the state's arrays.
+ */
 
 import { cellState, type PageNode } from '../../model/protocol.ts';
 import type { Load, State } from '../../model/state.ts';
 import type { Layout } from './layout.ts';
 import type { MapRow, MapRows } from './rows.ts';
 
+/** The scheduler's verdict on one node for the selected pending task. */
 export interface Note {
   readonly text: string;
+  /** The node can run the task, or comes closest to it among the nodes that refuse it for the same reason. */
   readonly isNearest?: true;
 }
 

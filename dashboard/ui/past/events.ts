@@ -45,7 +45,9 @@ const SAME_FAILURE_MS = 10 * 60_000;
 
 /** Similar events, shown as one line. */
 interface Group {
+  /** The index of the group's line. */
   readonly place: number;
+  /** The names of the updated services, or the distinct texts of the failures. */
   readonly names: Set<string>;
   count: number;
   at: number;
@@ -63,6 +65,7 @@ export function eventLinesOf(events: readonly PastEvent[], state: State): readon
     if (!each) continue;
     const tag = event.kind === 'service' ? changedImage(event) : undefined;
     const isFailure = event.kind === 'task';
+    // Failures are grouped by their service, and image updates by the new tag and their author. Other events get a line each.
     const key =
       tag === undefined ? `${event.kind} ${event.id}` : `→ ${tag} ${event.by} ${event.via}`;
     const name = isFailure ? each.words : nameOf(event);
@@ -76,6 +79,7 @@ export function eventLinesOf(events: readonly PastEvent[], state: State): readon
     group.names.add(name);
     group.count += 1;
     group.at = event.at;
+    // A line for several updated services loses its link (`view`), which would lead to only one of them.
     const { view, ...first } = lines[group.place] ?? each;
     lines[group.place] = isFailure
       ? { ...first, words: failuresIn(group, nameOf(event)), ...(view && { view }) }
@@ -95,6 +99,7 @@ function listed(names: ReadonlySet<string>): string {
   return sorted.slice(0, 3).join(', ') + more;
 }
 
+/** Returns the new image tag if the event is an update that has changed the image. */
 const changedImage = ({ action, image, previousImage }: PastEvent): string | undefined =>
   action === 'updated' &&
   image !== undefined &&
@@ -104,11 +109,13 @@ const changedImage = ({ action, image, previousImage }: PastEvent): string | und
     : undefined;
 
 function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
+  // The remaining kinds are secrets and configs.
   const words =
     { service: ofService, node: ofNode, task: ofTask }[event.kind as 'service'] ?? ofFile;
   const found = words(event, nameOf(event));
   if (found === undefined) return undefined;
   const { at, by, via, kind, id } = event;
+  // A task's event has the ID of its service, so its line links to the service.
   const owner = kind === 'task' ? 'service' : kind;
   const view = owner === 'service' || owner === 'node' ? { kind: owner, id } : undefined;
   const isBad = kind === 'task' || (kind === 'node' && isDown(event.action));
@@ -166,6 +173,7 @@ export interface Failures {
   readonly count: number;
 }
 
+/** Counts the failed and rejected tasks of each minute. */
 export function failuresOf(events: readonly PastEvent[]): readonly Failures[] {
   const minutes = new Map<number, number>();
   for (const { kind, action, at } of events) {
@@ -187,6 +195,7 @@ export function outagesOf(
   since: number,
   now: number,
 ): readonly Outage[] {
+  // The loop goes back in time, so it meets the end of an outage before its beginning. This map has those ends, by node ID.
   const ends = new Map<string, PastEvent>();
   const outages: Outage[] = [];
   for (const event of events) {

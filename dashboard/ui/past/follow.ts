@@ -13,6 +13,7 @@ const EVERY_MS = 5000;
 
 /** Requests new events when the state has changed, at most every 5 s. */
 export function followEvents(): void {
+  // The versions (`index`) of the state at the last two requests, newest first.
   // The server's cache may lag behind the state, so each version of the state is requested twice.
   let indexes: readonly (number | undefined)[] = [];
   const load = async (scope: AbortSignal): Promise<void> => {

@@ -5,6 +5,7 @@ import { clock, DAY } from '../../model/words.ts';
 import type { Failures, Outage, EventLine } from './events.ts';
 import { shareOf, ticksOf } from './scale.ts';
 
+/** The margins of the time axis, and its distance from the top (`LINE`), in pixels. */
 export const LEFT = 80;
 export const RIGHT = 20;
 const LINE = 40;
@@ -28,6 +29,7 @@ export function paintStrip(pen: Pen, scene: StripScene): void {
   pen.text('Changes', 20, LINE - 19, { ink: 'quiet', size: 11 });
   pen.text('Failures', 20, LINE + 12, { ink: 'quiet', size: 11 });
   for (const tick of ticksOf(now, width > 900)) {
+    // A tick's label is left out where it would overlap the label of the selected time.
     const isFree = at === undefined || Math.abs(x(tick.at) - x(at)) > 40;
     pen.fill('quiet', x(tick.at), LINE, 1, tick.isNamed ? 6 : 3);
     if (tick.isNamed && isFree)
@@ -48,6 +50,7 @@ type X = (time: number) => number;
 
 /** Draws a marker for each change. The newest are labelled first; the others get a label if there is space. */
 function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void {
+  // Labels are placed from right to left. This is the left edge of the last one.
   let free = width;
   for (const { at, words } of changes) {
     if (now - at > DAY) break;
@@ -62,12 +65,14 @@ function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void
     const short = words.length > 34 ? `${words.slice(0, 32)}…` : words;
     const wide = pen.widthOf(short, 11);
     const right = Math.min(mid + wide / 2, width - RIGHT, free - 12);
+    // There is no space if the label would end too far left of its marker, or begin left of the axis.
     if (right < mid - 14 || right - wide < LEFT - 4) continue;
     pen.text(short, right, LINE - 19, { size: 11, align: 'right' });
     free = right - wide;
   }
 }
 
+/** Draws node outages as horizontal bars, and each minute with failed tasks as a vertical bar that grows with their count. */
 function paintFailures(pen: Pen, { failures, outages }: StripScene, x: X): void {
   for (const { from, to } of outages)
     pen.fill('bad', x(from), LINE + 1, Math.max(3, x(to) - x(from)), 3);
@@ -76,6 +81,7 @@ function paintFailures(pen: Pen, { failures, outages }: StripScene, x: X): void 
     pen.fill('bad', x(at) - 1.5, LINE + 1, 3, 5 + 14 * Math.sqrt(count / most));
 }
 
+/** Draws the cursor and the label of the selected past time. */
 function paintMoment(pen: Pen, x: number, height: number, words: string): void {
   const wide = pen.widthOf(words, 11, 600) + 10;
   pen.fill('ink', x - 1, LINE - 10, 2, height - LINE);

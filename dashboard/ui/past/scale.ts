@@ -18,6 +18,7 @@ export function ageAt(share: number): number {
 
 export interface Tick {
   readonly at: number;
+  /** Whether the tick is labelled with its time. Ticks near the ends and the middle of the axis are not. */
   readonly isNamed: boolean;
 }
 

@@ -8,6 +8,7 @@ import { LEFT, paintStrip, RIGHT } from './paint.ts';
 import { ageAt } from './scale.ts';
 
 const size = signal({ width: 0, height: 0 });
+/** The time, rounded down to 10 s, so that the clock does not redraw the timeline every second. */
 const tenSeconds = computed(() => Math.floor(now.value / 10_000) * 10_000);
 export const recentLines = computed(() =>
   present.value ? eventLinesOf(events.value, present.value) : [],

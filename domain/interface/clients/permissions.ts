@@ -43,6 +43,7 @@ const operationPermissions = operationsWhere(({ permission }) => permission !== 
 const servicePermissions = operationsWhere(
   ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
 );
+/** The root-equivalent permissions, without their `:NAME` part. */
 export const rootPermissions: readonly string[] = [
   'admin',
   'services',
@@ -135,7 +136,7 @@ function permissionsFor(
     ...[operation, ...partOf].map((one) => `${one}:${service.Name}`),
     stack && `stack:${stack}`,
   ];
-  // A refusal names the first one, which should not be root-equivalent here.
+  // A refusal suggests the first permission of the list. For a dispatch, that is the narrowest one, not the root-equivalent `services`.
   const least = operation === dispatch && service ? [`${dispatch}:${service.Name}`] : [];
   return [...least, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
 }

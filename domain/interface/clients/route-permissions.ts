@@ -10,8 +10,9 @@ import { mayRouteTo } from './permissions.ts';
 
 /**
  * Throws `PermissionDenied` if the sender may not add one of a service's new routes or certificates.
- * The service may keep those that it had: `own` are the claims of its new spec, and `old` those of its previous one.
+ * The service may keep those that it had: `own` are the routes that its new spec claims, and `old` those of its previous one.
  * @param sender The sender of the command. Only bus clients (`client NAME`) are limited.
+ * @param all The swarm's present routes, by hostname.
  */
 export function checkRoutePermissions(
   view: View,
@@ -19,7 +20,7 @@ export function checkRoutePermissions(
   { own, old }: Readonly<Record<'own' | 'old', readonly Claim[]>>,
   all: ReadonlyMap<string, readonly Route[]>,
 ): void {
-  // the tasks of a service mostly have the same permissions
+  // If the sender is a service, any of its tasks may have sent the command, so each distinct set of their permissions is checked.
   const senders = new Map(sendersOf(view, sender)?.map((one) => [one.spec.Allow.join(), one]));
   for (const client of senders.values()) {
     for (const claim of own) {
@@ -41,10 +42,13 @@ function checkClaim(
   previous: Claim | undefined,
   routes: readonly Route[],
 ): void {
+  // A route with `takenBy` gets no requests, because another service has it.
   const byLength = routes
     .filter(({ takenBy }) => takenBy === undefined)
     .toSorted((a, b) => a.path.length - b.path.length);
   const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
+  // A new path affects the route that serves it now, or all of the domain's routes if none does.
+  // A new certificate affects the domain's owner.
   const concerned = [
     ...(previous ? [] : covering ? [covering] : byLength),
     ...(secretId === undefined || secretId === previous?.secretId ? [] : byLength.slice(0, 1)),
@@ -65,12 +69,13 @@ function checkOverlap(
 ): void {
   const pem = dataText(view.get('secret', secretId)?.spec.Data ?? '');
   const body = /-----BEGIN CERTIFICATE-----([^-]+)/g;
-  // in DER, each name follows its length
+  // The certificate is searched, not parsed: in its DER encoding, each name follows a byte with its length.
   const der = Array.from(pem.matchAll(body), ([, text = '']) => decoded(text))
     .join()
     .toLowerCase();
   for (const [host, routes] of all) {
     const isNamed = der.includes(String.fromCharCode(host.length).toLowerCase() + host);
+    // Nothing changes for a domain that gets its certificate from this secret already.
     if (!isNamed || orderFor(view, host, routes)?.source === secretId) continue;
     if (!routes.every(({ service }) => mayRouteTo(client, service.spec)))
       throw denied(client, `use a certificate that also names ${host}`);

@@ -54,6 +54,7 @@ export function checkGrants(
     if (spec === undefined || allow === undefined) continue;
     const senders = sendersOf(view, sender);
     if (senders === undefined || runsTheSame(view.serviceByName(spec.Name)?.spec, spec)) continue;
+    // If the sender is a service, each of its tasks must hold the permission. A client that no longer exists holds none.
     const lacking = allow.find(
       (word) => senders.length === 0 || !senders.every((one) => holdsPermission(one, word)),
     );
@@ -96,6 +97,7 @@ function mayRunOnWorker(view: View, { TaskTemplate }: ServiceSpec): boolean {
   const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
   const nodes = [...view.list('node')].filter((node) => recordErrorOf(node) === undefined);
   if (nodes.some((node) => node.role === 'worker' && nodeMatches(constraints, node))) return true;
+  // No present worker matches, so look for a constraint that rules out future workers too. A value with '/' is a subnet, not one node.
   return !constraints.some(({ key, operator, value, matches }) => {
     const isEqual = operator === '==';
     if (key.toLowerCase() === 'node.role') return isEqual !== (value.toLowerCase() === 'worker');

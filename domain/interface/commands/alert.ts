@@ -42,6 +42,7 @@ export const alertAdd: Command = command(
       secret,
       type: destinationIn(text, type).type,
       syntax: 'env-file',
+      // The open alerts that this target has received.
       told: [],
     };
     const warnings = checkSecret(text, target);

@@ -45,7 +45,10 @@ function unlockKeyAfter(
   return unlockKey === undefined || rotate ? ctx.newUnlockKey() : unlockKey;
 }
 
-/** Returns the CA fields that the update changes. Removed ones are undefined. */
+/**
+ * Returns the CA fields that the update changes. Removed ones are undefined.
+ * @param withNewTokens The cluster after the rotation of its join tokens, which are stored in `rootCa`.
+ */
 function caFields(
   cluster: Cluster,
   changed: Cluster,

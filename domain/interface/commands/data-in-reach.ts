@@ -40,7 +40,7 @@ export function requireDataInReach(view: View, service: Service): void {
     !constraintsAllow({ ...template, slot }, view.node(nodeId));
   const evicted = [...view.tasksOfService(service.id)].filter(isEvicted);
   if (evicted.length === 0) return;
-  // the same update may change the labels or the mounts
+  // The same update may change the labels or the mounts, so the data is looked up in a copy of the state that has the new spec.
   const next = Store.copyOf(view);
   next.apply({
     index: next.index + 1,
@@ -69,7 +69,7 @@ export function requireOneDatabase(view: View, service: Draft<'service'>): void 
     throw daemonFault('FailedPrecondition', `cannot scale ${Name}: ${secondReplicaText(path)}`);
 }
 
-/** Returns the data that ties the slot to this node, and how to move it. */
+/** Returns two texts for the error: the volume or host path that ties the replica to this node, and how to move it. Undefined if none. */
 function tieOf(view: View, slot: Claimant, nodeId: string): readonly [string, string] | undefined {
   const scaleDown = `run "docker service scale ${shellWord(slot.serviceName)}=0"`;
   for (const { name, user, isPinned } of localClaimsOf(view, slot)) {

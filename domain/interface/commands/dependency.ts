@@ -47,7 +47,7 @@ export const removeCommandFor = (kind: DependencyKind): Command =>
   command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
     const found = existing(kind, body.id, view.get(kind, body.id));
     const { spec } = found;
-    // removing the newest version removes all
+    // An update of the content keeps older versions, which have `replacedBy`. Removing the newest version removes them all.
     const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
     const ids = new Set(versions.map(({ id }) => id));
     const users = [...view.list('service')].filter((service) =>

@@ -19,9 +19,10 @@ export function refuseTunnelProblems(problems: readonly TunnelProblem[]): void {
 
 /**
  * Refuses a second node if the swarm encrypts its traffic and the first node has no WireGuard.
- * A restore is not refused, because its data matters more.
+ * A swarm that is being restored from a backup, or is a trial restore (a drill), is not refused, because its data matters more.
  */
 export function requireTunnel(view: View): void {
+  // `needsNoTunnel` is true for an encrypted swarm of one node, which has worked without WireGuard so far.
   if (!needsNoTunnel(view) || isRestoring(view) || isDrill(view)) return;
   const [{ id, description }] = [...view.list('node')] as [Node];
   // Only a description from the agent itself has an address, and reports whether the node has WireGuard.
@@ -41,6 +42,7 @@ export const encryptionSet: Command = command(
   operations['encryption.set'].request,
   (view, { now }, { off = false }) => {
     const { id, encryptsTraffic: choice } = existing('cluster', 'default', view.cluster());
+    // The stored setting may be absent. Turning encryption off then stores `false`, although nothing changes for the traffic.
     const result = { changed: encryptsTraffic(view) === off };
     if (choice === !off) return { changes: [], result };
     if (!off) refuseTunnelProblems(unfitNodes(view));

@@ -65,6 +65,7 @@ export function foreignVolumeWarnings(view: View, service: Draft<'service'>): re
 const conflictText = ({ own, other }: Conflict): string =>
   `${own.service} would write to volume ${own.volume}, which ${other.service} of stack ${other.stack} already writes to. Two writers can corrupt its data`;
 
+/** Returns the first of the service's new mounts that breaks the rules above, with the other stack's writer. */
 function conflictOf(view: View, service: Draft<'service'>): Conflict | undefined {
   if (!isStackMember(service)) return undefined;
   const present = view.service(service.id);

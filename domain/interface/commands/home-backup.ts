@@ -43,13 +43,15 @@ const backupFields = {
 type Body = FieldsOf<typeof backupFields>;
 
 /**
- * Creates or changes a local volume's own backup job, and returns the job's `{id}`. Absent settings stay as they are. Without `schedule`,
- * it also runs the job at once. Without any setting, it runs the job that recovery manages, unless the volume has its own.
+ * Serves `natswarm volume backup`: creates or changes the volume's own backup job, and returns the job's `{id}`. Absent settings stay as
+ * they are. Without `schedule`, it also runs the job at once. Without any setting, it runs the job that `natswarm recovery enable` has
+ * created for the volume (the managed job), unless the volume has its own. A `home` is the swarm's record of a local volume.
  */
 export const homeBackup: Command = command('home.backup', backupFields, (view, ctx, body) => {
   requireNoDrill(view);
   const { id: volume, newHistory: isNewHistory, ...settings } = body;
   const { nodeId } = requireLiveCopy(view, volume);
+  // An anonymous volume may get its name only when its present container ends, and cannot be read before.
   requireNamed(view, volume, nodeId);
   // A new history is started for all of the job's volumes: a run fails as a whole, so consent for one at a time would never suffice.
   const historiesOf = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
@@ -70,6 +72,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
   const spec = withSettings(view, base, body, job);
   if (!body.schedule) requireRunnable(spec);
+  // These kinds of backup are refused unless the volume's node is ready and its natswarm is not outdated.
   const isPause = body.maxDowntime || backupPlanOf(spec.TaskTemplate)?.method === 'pause';
   if (isPause || isDirectory(volume) || body.method === 'live') requireStorageNode(view, nodeId);
   if (job !== undefined) {
@@ -85,6 +88,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   }
   const id = ctx.newId();
   const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
+  // A new scheduled job waits for its schedule. These fields start its first run now.
   const run: Change = {
     op: 'patch',
     kind: 'service',
@@ -95,6 +99,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   return { changes: [...historiesOf(spec), ...changes, ...runs], result: { id } };
 });
 
+/** Warns if the request changes how a scheduled job backs up, because that also applies to its later runs. */
 function changeWarnings(before: ServiceSpec, after: ServiceSpec): readonly string[] {
   const [old, next] = [before, after].map(({ TaskTemplate }) => {
     const { method, command = [], secret } = backupPlanOf(TaskTemplate) ?? {};
@@ -115,6 +120,7 @@ function newHistory(view: View, volume: string, now: number): Change {
   return putHome({ ...requireHome(view, volume), newHistoryAt: now });
 }
 
+/** Returns the job's spec with the request's settings. Without `schedule`, the spec also forces a run. */
 function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service): ServiceSpec {
   const before = backupPlanOf(spec.TaskTemplate);
   const ofRecovery = isRecoveryOn(view) ? recoveryOf(view)?.settings.secret : undefined;
@@ -124,6 +130,7 @@ function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service):
       'InvalidArgument',
       'the first backup of a volume needs a secret (--secret), or run "natswarm recovery enable"',
     );
+  // '' keeps an existing job's method. A new job defaults to `pause`, which freezes the containers that write to the volume.
   const method = body.method || (before ? '' : 'pause');
   const mounts = mountsFor(view, body, (method || before?.method) === 'pause', job);
   const next = withJobSettings(view, spec, { ...body, secret, method }, mounts);
@@ -147,9 +154,11 @@ function mountsFor(
       const own = ownJobOf(view, id);
       return own === undefined || own === job;
     };
+    // The volumes that this job could cover: those whose data is only on this node, and that have no other job.
     const free = [...view.list('home')]
       .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
       .flatMap(({ id }) => (id === volume || hasNoOtherJob(id) ? id : []));
+    // A bind-mounted directory may be very large, so it may need the user's consent before its first backup.
     const included = free.filter(
       (id) => !view.get('home', id)?.isExcluded && (id === volume || !awaitsConsent(view, id)),
     );
@@ -160,6 +169,7 @@ function mountsFor(
         ({ Source }) => Source === name,
       );
       const inherited = retentionIn(managedJobOf(view, name), name)?.join();
+      // A retention in the request replaces that of the requested volume, so its mount gets no retention of its own.
       return name === volume && keep
         ? undefined
         : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);

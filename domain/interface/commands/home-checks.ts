@@ -90,6 +90,7 @@ export function requireOneHome(view: View, name: string, nodeId: string): Volume
   return copy;
 }
 
+/** Throws unless the node can work on volumes now: it must be ready, with a natswarm that is not outdated. */
 export function requireStorageNode(view: View, nodeId: string): void {
   if (nodeId === '') throw daemonFault('InvalidArgument', 'a target node is required');
   if (isNodeUp(view, nodeId)) return;
@@ -97,6 +98,7 @@ export function requireStorageNode(view: View, nodeId: string): void {
   throw refuse(`node ${hostOfNode(view, nodeId)} ${state}`);
 }
 
+/** Throws for an anonymous volume that cannot be read yet, because it gets its name only when its present container ends. */
 export function requireNamed(view: View, name: string, nodeId: string): void {
   const problem = unnamedProblem(view, name, nodeId);
   if (problem) throw refuse(`volume ${name} cannot be read yet, because ${problem}`);
@@ -109,7 +111,7 @@ export function oneNode(node: string, to: string): string {
   return node || to;
 }
 
-/** Throws if the name has no record, but the path of another record leads to its directory. */
+/** Throws if the name is an untracked directory that is tracked under another path, which leads to it through a symbolic link. */
 export function refuseLinkTarget(view: View, name: string): void {
   if (view.get('home', name) !== undefined) return;
   const path = volumeDisplayName(name);

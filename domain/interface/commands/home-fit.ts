@@ -25,7 +25,11 @@ import {
 import { fitObstacle } from '../../volumes/transfers/fit.ts';
 import { refuse } from './home-checks.ts';
 
-/** Checks whether a local volume's users (the replicas that mount it) could run on the node that is to receive its data. */
+/**
+ * Checks whether a local volume's users (the replicas that mount it) could run on the node that is to receive its data.
+ * A `Home` is the swarm's record of a volume, and `homesOf` returns its copies that tasks use. A claim is one volume that a replica needs.
+ * A pin ties a replica to the node on whose disk it has written to a bind mount.
+ */
 
 /** Returns the volumes on a node that are tied to this one through shared users, including itself, and those users. */
 export function groupOf(
@@ -36,6 +40,7 @@ export function groupOf(
   const names = new Set([name]);
   const homes: Home[] = [];
   const users = new Map<string, Claimant>();
+  // The loop also visits the names that it adds.
   for (const one of names) {
     const home = view.get('home', one);
     const copy = copyOn(home, nodeId);
@@ -91,7 +96,8 @@ export function requireRehoming(
   const arriving = users.filter(
     (user) => !present.has(slotNameOf(user)) && !backupPlanOf(user.spec),
   );
-  // A lost node's volumes and directories are restored one by one, and a directory takes its replica's node pin along.
+  // A lost node's volumes and directories are restored one by one. Restoring a directory also moves what ties its replica to the old node,
+  // so that tie must not count against the target. The last argument of `requireFit` requests this.
   const hasDirectory = (user: Claimant): boolean =>
     claimsOf(view, user).some(({ name }) => isDirectory(name));
   requireFit(view, arriving, to, now, arriving.some(hasDirectory));

@@ -80,6 +80,7 @@ function requireAnonymousVolumeSupport(view: View, home: Home, nodeId: string): 
     );
 }
 
+/** Returns the change that records a new transfer and its spare. Throws if the volume or the target node is not ready for it. */
 function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step'>): Change {
   const { id, to, source } = given;
   const { state } = copyOn(home, to) ?? {};
@@ -89,7 +90,8 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
     throw daemonFault('InvalidArgument', 'a volume name needs at least two characters');
   requireStorageNode(view, to);
   requireAnonymousVolumeSupport(view, home, to);
-  // the remains of a failed move wait for a source that may never return
+  // A `partial` copy is the remains of a failed transfer. Its deletion may wait for a source node that never returns, so it does not
+  // block a new transfer unless the erasure has begun.
   const isDisposable = state === 'partial' && copyOn(home, to)?.erasingAt === undefined;
   if (!isDisposable) requireUnpruned(view, home, to);
   if (isMove && homesOf(home).some(({ nodeId }) => nodeId === to))
@@ -100,7 +102,8 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
     throw refuse(
       `volume ${home.id} has too many leftover copies: run "natswarm volume prune ${shellWord(home.id)}"`,
     );
-  // what a move has left may be the last copy when a restore is needed
+  // A `moved` copy is the source of an earlier move, and a move back may overwrite it. A restore or an import needs --overwrite,
+  // because it may be the last copy of the data by then.
   const mayOverwrite = given.mayOverwrite || state === 'partial' || (state === 'moved' && isMove);
   const transfer = { ...given, mayOverwrite, step: isMove ? 'inspect' : 'prepare' } as const;
   const base = isDisposable ? staging(home, newCopy(view, to, 'partial')) : home;
@@ -140,6 +143,7 @@ export const homeMove = volumeCommand(
     const { homes, users } = groupOf(view, name, from);
     requireVolumes(view, homes);
     requireCurrent(view, homes, from);
+    // An anonymous volume may get its name only when its present container ends, and cannot be read before.
     for (const { id } of homes) requireNamed(view, id, from);
     const transfer = {
       id: ctx.newId(),
@@ -150,6 +154,7 @@ export const homeMove = volumeCommand(
     const changes = homes.map((home) => beginTransfer(view, home, transfer));
     requireNoHostPath(view, users, transfer.to);
     requireFit(view, users, transfer.to, ctx.now);
+    // A move stops the volumes' users, which may not be safe for a member of a replicated database.
     const obstacle = memberObstacle(view, homes, ctx.now);
     if (obstacle !== undefined) throw refuse(obstacle);
     return { changes, result: { id: transfer.id } };
@@ -169,6 +174,7 @@ function liveDataText(view: View, home: Home, copy: VolumeCopy, source: Transfer
   );
 }
 
+/** Begins an import or a restore, by default on the volume's present node. Live data on a node that is not down needs --overwrite. */
 function replaceData(
   view: View,
   home: Home,

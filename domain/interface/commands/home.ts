@@ -65,6 +65,7 @@ export function copyToAdopt(
 ): VolumeCopy | undefined {
   const where = `node ${hostOfNode(view, nodeId)}`;
   const all = home.copies.filter((copy) => copy.nodeId === nodeId);
+  // Only a spare has `volume`. The copy without it is the Docker volume that tasks on the node mount.
   const own = all.find(({ volume }) => volume === undefined);
   const spares = all.filter((copy) => copy.volume && isAdoptable(copy));
   if (name !== '' && name !== home.id) {
@@ -86,6 +87,7 @@ function adoptionWarnings(
   nodeId: string,
   copy?: VolumeCopy,
 ): readonly string[] {
+  // A completed move leaves a mark on its source. `staged` data has arrived in a transfer that did not finish.
   if (copy?.mark)
     return [
       `this copy is outdated: a move has taken its data to node ${copy.mark.hostname}, and it lacks what was written there`,
@@ -103,8 +105,9 @@ function adoptionWarnings(
 }
 
 /**
- * Makes a copy on the given node the only home. The caller checks that the copy exists.
- * A spare is exchanged with the node's volume in a transfer, whose ID is the result. An untracked host path stays untracked.
+ * Serves `natswarm volume adopt`: makes a copy on the given node the only home, and evicts the tasks that use other copies. The caller
+ * checks that the copy exists. A spare is exchanged with the node's volume in a transfer, whose ID is the result.
+ * For a bind-mounted path that is not tracked as a volume, it ties the path's replicas to the node, and the path stays untracked.
  */
 export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, body, ctx) => {
   const to = body.node;
@@ -146,7 +149,7 @@ export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, bo
   };
 });
 
-/** Lets the volume's users start on an empty volume. Deletes nothing. */
+/** Serves `natswarm volume release`: lets the volume's users start on an empty volume. Deletes nothing. */
 export const homeGiveUp = volumeCommand('home.release', chosenHome, (view, { id }, body) => {
   const home = requireHome(view, id);
   const homes = homesOf(home).length > 0 ? [requireOneHome(view, id, body.node)] : [];
@@ -167,7 +170,8 @@ export const homePrune = volumeCommand(
   { ...chosenCopy, expect: field.text },
   (view, { id }, body) => {
     const home = requireHome(view, id);
-    // A prune of all moved copies names no volume, so it relies on the newer copy even if the service was removed.
+    // `expect` is the state in which the client has seen the copies. `moved` copies are the sources of completed moves. A user who prunes
+    // all of those has not named this volume, so its data must still exist at its home, even if the service was removed.
     const needsNewerCopy = body.expect === 'moved';
     const isGivenUp = !needsNewerCopy && (isOrphanedVolume(view, home) || home.isReleased === true);
     const absence = isGivenUp ? undefined : homeAbsence(view, home);
@@ -176,6 +180,7 @@ export const homePrune = volumeCommand(
         `${absence}, so a leftover copy may be the only one. First ${replacementAdvice(view, id)}`,
       );
     const { node, copy: name, expect: expected } = body;
+    // An empty node or copy name selects all.
     const chosen = home.copies.filter(
       (copy) => ['', copy.nodeId].includes(node) && ['', volumeOfCopy(home, copy)].includes(name),
     );

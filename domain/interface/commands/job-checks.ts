@@ -67,6 +67,7 @@ export function checkDispatchedUpdate(job: Service, spec: ServiceSpec): void {
 function checkTemplate({ Labels, Mode, TaskTemplate, EndpointSpec }: ServiceSpec): void {
   if (Mode.ReplicatedJob === undefined)
     throw invalid(`label ${parameters} is for services in mode replicated-job`);
+  // A template itself never runs, so it needs no completions.
   if (Mode.ReplicatedJob.TotalCompletions !== 0)
     throw invalid(
       `a job template's --replicas and --max-concurrent must be equal. To limit how many jobs run at once, use the label ${concurrency}`,
@@ -96,6 +97,7 @@ function checkParameters({ Labels, TaskTemplate }: ServiceSpec): void {
     throw invalid(`label ${parameters}: variable ${taken} is set from a secret`);
 }
 
+/** Refuses a template on which a service other than a one-off job (`jobDigest`) depends. Names resolve in the service's stack first. */
 function checkNoDependents(view: View, template: ServiceSpec): void {
   const isTemplateName = (name: string): boolean =>
     name.toLowerCase() === template.Name.toLowerCase();

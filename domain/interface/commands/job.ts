@@ -84,6 +84,7 @@ export const serviceCancel: Command = command(
   { id: field.id },
   (view, ctx, { id }) => {
     const job = existing('service', id, view.service(id));
+    // Only one-off jobs, including dispatched ones, have a digest.
     if (job.jobDigest === undefined)
       throw new Fault(
         'FailedPrecondition',

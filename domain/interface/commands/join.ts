@@ -30,6 +30,7 @@ export function roleOfToken(
   token: string,
   matches: (given: string, expected: string) => boolean = (a, b) => a === b,
 ): NodeRole {
+  // Both tokens are always compared, so that the time taken does not depend on which one matches.
   const worker = matches(token, tokens.worker);
   const manager = matches(token, tokens.manager);
   if (worker) return 'worker';
@@ -64,6 +65,7 @@ export const nodeJoin: Command = command(
     const id = body.nodeId;
     if (!isId(id)) throw new Fault('InvalidArgument', 'node.join: "nodeId" must be an ID');
     const role = roleOfToken(cluster, body.token);
+    // The pin is the digest of the node's public key, by which other managers' nats-servers recognize a manager.
     const pin = pinFrom(body.pin);
     const key = keyFrom(body.key);
     const availability = availabilityFrom(body.availability || 'active');

@@ -45,6 +45,7 @@ export const nodePin: Command = command(
     const id = body.nodeId;
     const node = existing('node', id, view.node(id));
     const key = keyFrom(body.key);
+    // A request without a key must at least have a valid pin. `pinFrom` throws otherwise.
     if (key === undefined) pinFrom(body.pin);
     const shouldRecord = key !== undefined && (!body.isSeen || isKeyUnknown(node));
     const keys = shouldRecord

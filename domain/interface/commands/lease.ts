@@ -23,6 +23,7 @@ import { objectNotFound } from './faults.ts';
 const named = { client: field.id, name: field.id } as const;
 const held = { ...named, holder: field.id } as const;
 const purpose = v.picklist(leasePurposes, 'a purpose');
+/** A position in the swarm's log: the index of a record, and optionally one of that record's events. */
 const place = v.object({ after: field.whole, part: v.optional(field.whole) });
 const eventId = v.custom<string>((id) => isEventId(String(id)), 'the ID of an event');
 
@@ -32,7 +33,8 @@ const withConsumer = ({ id }: Lease, consumer: ConsumerState): Decision =>
 
 /**
  * Acquires a lease that has no holder, or renews it. A renewal changes nothing: the leader notes its time in memory, and ends a lease
- * whose holder is silent (`planLeases`). A new holder of a consumer brings its filter along.
+ * whose holder is silent (`planLeases`). The result names the actual holder, by which a standby learns that it has not got the lease.
+ * A consumer keeps its position, and takes the event filter of its new holder.
  */
 export const leaseHold: Command = command(
   'lease.hold',
@@ -100,6 +102,7 @@ export const consumerAck: Command = command(
     const { failure: _, stalledSince: __, ...state } = lease.consumer as ConsumerState;
     const position = requirePositionInLog(view, placeAfter(event));
     if (!isLater(position, state.position)) return done();
+    // A gap event stands for events that were lost.
     const gap = event.endsWith('.gap') && { gapAt: now };
     return withConsumer(lease, { ...state, position, movedAt: now, ...gap });
   },

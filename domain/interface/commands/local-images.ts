@@ -48,6 +48,7 @@ export function withLocalImages(
   const found = mayReferToOtherImage(before, Image, TaskTemplate.ForceUpdate)
     ? imagesIn(given)
     : known;
+  // If no build is new, the stored list stays as it is, so that the spec does not change.
   const isKnown = found.every(({ key }) => known.some((image) => image.key === key));
   const LocalImages = isKnown ? known : found;
   if (LocalImages.length === 0) return spec;

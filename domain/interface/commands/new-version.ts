@@ -56,13 +56,17 @@ export const renewCommandFor = (kind: DependencyKind): Command =>
       const versions = versionsOf(view, kind, known);
       const restored = versions.find((version) => version.id === restore);
       if (restore !== '' && !restored) throw objectNotFound(kind, restore);
+      // `kept`: the deploy brings a value that a rotation has replaced, so the current value stays.
       if (body.deploy && !restored && contentChangeOf(ctx.sha256, known, Data) === 'kept')
         return { changes: [], result: { id: known.id, services: [], kept: true } };
+      // The version that has the name afterwards. Unchanged data adds no version.
       const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
       const withdraws = kind === 'secret' && !body.deploy && id !== known.id;
+      // The digests of the values that rotations have replaced, by which later deploys are recognized as outdated.
       const rotatedValues = withdraws
         ? rotatedValuesAfter(ctx.sha256, known, restored?.spec.Data ?? Data)
         : known.rotatedValues;
+      // An update would run a plain job again. Job templates and scheduled jobs are safe to update.
       const users = body.noRoll
         ? []
         : [...view.list('service')].filter(
@@ -83,6 +87,7 @@ export const renewCommandFor = (kind: DependencyKind): Command =>
         withSpec(service, withVersion(service.spec, kind, known.spec.Name, id), ctx.now),
       );
       const warnings = kind === 'secret' && restore === '' ? secretWarnings(view, known, Data) : {};
+      // An older version stays if a service or task uses it, a release may roll back to it, or `keep` asks for it. The rest is deleted.
       const old = versions.filter((version) => version.id !== id);
       const held = withdraws ? [] : heldByReleases(view, old);
       const retained = body.keep ? [...held, known] : held;
@@ -145,7 +150,8 @@ function idsInUse(view: View, updated: ReadonlySet<Service>): ReadonlySet<string
   const containers = new Set<ContainerSpec>();
   for (const service of view.list('service')) {
     containers.add(service.spec.TaskTemplate.ContainerSpec);
-    // the present spec of a service that is updated becomes its previous one
+    // An update makes the present spec the previous one, so the old previous spec no longer counts. It stays if the present spec has yet
+    // to pass its gates (a preceding job, a canary or an update check).
     const previous = updated.has(service) && !isGated(service) ? undefined : service.previousSpec;
     if (previous !== undefined) containers.add(previous.TaskTemplate.ContainerSpec);
   }

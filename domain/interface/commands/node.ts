@@ -53,7 +53,10 @@ function checkPromotion(view: View, node: Node): void {
   );
 }
 
-/** Returns the node's role after an update. It changes at once, except that the leader first takes a demoted manager out of the log. */
+/**
+ * Returns the node's actual role after an update; `spec.Role` is the desired one. It changes at once, except that a demoted manager
+ * keeps its role until the leader has removed it from the group that replicates the log.
+ */
 function roleAfter(node: Node, spec: NodeSpec): Pick<Node, 'role'> {
   const stays = spec.Role === 'worker' && node.manager !== undefined;
   return { role: stays ? node.role : spec.Role };

@@ -39,6 +39,7 @@ type Body = FieldsOf<typeof enableFields>;
 export const proxyEnable: Command = command('proxy.enable', enableFields, (view, ctx, body) => {
   const [before, service] = [view.get('proxy', proxyId), proxyServiceOf(view)];
   const id = service?.id ?? ctx.newId();
+  // Each change is also applied to this copy of the state, so that later steps see it: the proxy's service needs its new networks.
   const draft = Store.copyOf(view);
   const changes: Change[] = [];
   const add = (...more: readonly Change[]): void => {
@@ -70,6 +71,7 @@ export const proxyEnable: Command = command('proxy.enable', enableFields, (view,
       },
     });
   }
+  // `proxy.disable` saves the service's spec in `disabled`.
   const savedSpec = before?.disabled && withoutRemoved(view, before.disabled);
   const spec = serviceSpec(service?.spec ?? savedSpec ?? defaultProxySpec, body);
   if (service === undefined)

@@ -80,11 +80,13 @@ export const recoveryEnable: Command = command(
     } as RecoverySettings;
     checkSettings(view, ctx, settings);
     const { now } = ctx;
+    // A swarm that enabled recovery before bind-mounted directories were tracked does not back them up until this command runs again.
     const gainsDirectories = [...view.list('home')].some(({ id }) => awaitsConsent(view, id));
     const begins =
       before?.enabledAt === undefined ||
       before.settings.secret !== settings.secret ||
       gainsDirectories;
+    // Unless a backup begins now, a future `nextRunAt` is cleared, so that it is computed again from the new schedule.
     const fields = begins
       ? {
           settings,
@@ -121,6 +123,7 @@ export const recoveryDisable: Command = command('recovery.disable', {}, (view) =
   );
 });
 
+/** Requests a backup of everything now, including the volumes whose backup stops a service. */
 export const recoveryBackup: Command = command('recovery.backup', {}, (view, { now }) => {
   requireWritable(view);
   if (requireRecovery(view).enabledAt === undefined)
@@ -130,6 +133,7 @@ export const recoveryBackup: Command = command('recovery.backup', {}, (view, { n
   );
 });
 
+/** Requests the restore of the local images that services need and no node has. `accessOf` is called only for its checks. */
 export const recoveryImages: Command = command('recovery.images', {}, (view, { now }) => {
   accessOf(view, requireRecovery(view));
   return done(patchOf('recovery', recoveryId, { imageRestore: { requestedAt: now } }));

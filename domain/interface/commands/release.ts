@@ -42,6 +42,12 @@ import { defaultTargetOf, recordDrift, recordFirst } from './releases/record.ts'
 import { Restore } from './releases/restore.ts';
 
 /**
+ * The commands for releases. A release is one deploy or rollback of a stack, and a stack runs one at a time while other deploys queue.
+ * A stack's content is its services, networks, secrets and configs. Drift is a change to it outside a release.
+ * If nodes must fetch images first, the leader sends the request again afterwards, with the waiting release's ID in `fetched`.
+ */
+
+/**
  * Returns the deploys that wait ahead of this one in the stack's queue.
  * Throws if a rollback or a replacement has overtaken this deploy, because the deploy would undo it.
  */
@@ -56,6 +62,7 @@ function waitersBefore(view: View, stack: string, key: string | undefined, now: 
   return queue.slice(0, own && queue.indexOf(own)).filter(({ overtakenBy }) => !overtakenBy);
 }
 
+/** Throws `stack-busy` if the stack has an unfinished release that blocks others, or if other deploys are ahead in its queue. */
 function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
   const [holder, [first]] = [
     blockingReleaseOf(view, stack, now),
@@ -117,10 +124,12 @@ export const releaseSubmit: Command = command(
       recordFirst(draft, stack, found);
     const recorded = recordDrift(draft, stack);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
+    // The services that do not run even before this deploy. An automatic rollback does not insist that they run.
     const broken =
       rollbackOnFailure && current && !unfinished
         ? brokenServices(view, stack, ctx.now).map(({ name }) => name)
         : [];
+    // The constructor writes the whole stack into the draft.
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
@@ -146,6 +155,7 @@ export const releaseSubmit: Command = command(
       draft.warnings.push(
         `Warning: no available node could run the jobs of ${name}, so its image was not checked.`,
       );
+    // A deploy that changes nothing repeats the current release, and gets no number of its own.
     const isRepeat =
       !body.fetched &&
       current &&
@@ -153,6 +163,7 @@ export const releaseSubmit: Command = command(
       recorded.length === 0 &&
       [found, content].every((one) => isSameContent(one, current.content));
     const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
+    // The content that an automatic rollback restores, if one was requested.
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
     const work = {
       isDetached: body.detach === true && !before,
@@ -264,6 +275,8 @@ export function rollbackOf(
 ) {
   const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
   const last = releasesOf(view, stack).at(-1);
+  // The last deploy has changed nothing if it was never applied, or if it repeated the current release and only lacked nodes.
+  // A rollback without a number then leaves a healthy stack as it is (see `emptyRollback`).
   const isBlameless =
     last &&
     last.restores === undefined &&
@@ -288,6 +301,7 @@ export function rollbackOf(
       'FailedPrecondition',
       `release ${to} was never applied; deploy it again instead`,
     );
+  // The constructor writes the target's content into the draft.
   const { steps, refusals } = new Restore(draft, stack, target.content, current?.content, fetched);
   if (refusals.length > 0)
     throw daemonFault(
@@ -311,6 +325,7 @@ export function rollbackOf(
   return { target, draft, steps, content: contentOf(draft.view, stack), isEmpty: false };
 }
 
+/** Begins a release that restores the release `to`, by default the last one that ran well. */
 export const releaseRollback: Command = command(
   'release.rollback',
   { ...releaseOperations['release.rollback'].request, via: field.text, fetched: field.text },

@@ -17,6 +17,7 @@ import type { CommandContext } from './command.ts';
 /**
  * Refuses routes that conflict with those of other services. Unchanged routes always pass. A service may claim a route of its own
  * stack, because a deploy writes services in any order; it gets the route when the other service gives it up.
+ * Returns the service's `lateClaims`, which record when it began to wait for such routes, because the earlier claim wins.
  */
 export function claimRoutes(
   view: View,
@@ -47,6 +48,7 @@ export function claimRoutes(
     if (count > limits.routesMax)
       throw new Fault('ResourceExhausted', `a swarm can have at most ${limits.routesMax} routes`);
   }
+  // A service that had the field gets it even if it is empty, so that its old claims are cleared.
   return (before?.lateClaims ?? lateClaims.length > 0) ? { lateClaims } : {};
 }
 
@@ -82,6 +84,7 @@ function isTakenInStack(
   );
 }
 
+/** Refuses a second certificate for one hostname, from the service's own labels or from a service outside its stack. */
 function checkCertificate(
   spec: ServiceSpec,
   { host, path, secret }: Claim,

@@ -20,6 +20,7 @@ export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): Ser
   checkDrainLabel(spec.Labels);
   const { Networks: given = [] } = spec.TaskTemplate;
   const own = given.filter(({ Target }) => !isProxyNetwork(view, Target));
+  // There is nothing to do for a service without routes that is on no proxy network, or for the proxy's own service.
   if ((!isRouted && own.length === given.length) || id === view.get('proxy', proxyId)?.serviceId)
     return spec;
   if (isRouted)
@@ -36,6 +37,7 @@ export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): Ser
   };
 }
 
+/** Returns the ID of the proxy network for a service: the private one if one of its networks is encrypted, or all are internal. */
 function networkFor(view: View, spec: ServiceSpec, networkIds: readonly string[]): string {
   const owner = ownerNameOf(spec.TaskTemplate);
   if (owner !== undefined)

@@ -107,6 +107,10 @@ function warningsOf(
 const scaledReplicas = (service: Service | undefined): number | undefined =>
   service && scaleRuleOf(service.spec) && service.spec.Mode.Replicated?.Replicas;
 
+/**
+ * Creates a service. `jobDigest` marks a one-off job, and `images` are the local builds to which the spec is pinned.
+ * `byRelease` marks a step of a stack's deploy, which checks volume conflicts for the whole stack itself.
+ */
 export const serviceCreate: Command = command(
   'service.create',
   {
@@ -222,7 +226,7 @@ function rolledBack(
   return {
     ...claims,
     spec: withNewerAuth(spec, sent),
-    // a second rollback must not roll out a spec that has not passed its gates
+    // A second rollback must not roll out a spec that has not passed its gates (a preceding job, a canary or an update check).
     previousSpec: isGated(service) ? undefined : withNewerAuth(service.spec, sent),
     // a job runs again at once, not step by step
     ...(!isJob(service) && { updateStatus: requestedRollback(ctx.now) }),
@@ -249,6 +253,7 @@ export function restoreServiceSpec(
   const fields = rolledBack(view, { ...service, previousSpec }, service.spec, ctx);
   const restoredVersion = service.specVersion + 1;
   const change = withFields(service, { ...fields, restoredVersion }, ctx.now);
+  // A job keeps the number and time of its last run, so that the new spec version does not start another.
   const run = { runVersion: jobRunOf(service), executedAt: service.executedAt };
   return isJob(service) && !isJobTemplate(previousSpec)
     ? { ...change, fields: { ...change.fields, ...run } }
@@ -315,6 +320,7 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
       ? rolledBack(view, service, spec, ctx)
       : { ...updatedTo(service, spec), ...claims };
     checkSpecVersion(service, body.version);
+    // A change of only the replica count leaves an unfinished update as it is. `scaled` has the fields for that case only.
     const ofScale = isScale(service, spec, body)
       ? scaledDuringUpdate(view, service, spec, ctx.now)
       : undefined;

@@ -60,6 +60,7 @@ export function filterError(filter: EventFilter): string | undefined {
 const scopedKinds: readonly string[] = ['service', 'task', 'release'];
 const kindOf = (type: string): string => type.split('.')[1] ?? '';
 
+/** Returns an error if the filter combines `services` or `stacks` with a type of event that never belongs to one. */
 function mismatchIn({ types = [], services, stacks }: EventFilter): string | undefined {
   const kinds = services ? ['service', 'task'] : stacks && scopedKinds;
   const type = kinds && types.find((one) => one !== gap && !kinds.includes(kindOf(one)));
@@ -74,6 +75,7 @@ export function forbiddenEventsError(
   { types = [], services = [], stacks = [] }: EventFilter,
   permitted: readonly { readonly kind: string; readonly stack: string; readonly name: string }[],
 ): string | undefined {
+  // A pattern that is limited to one service or stack permits only the kinds of events that belong to those.
   const kinds = permitted.flatMap(({ kind, stack, name }) =>
     stack === '*' && name === '*' ? kind : scopedKinds,
   );

@@ -25,6 +25,7 @@ const client = v.object({
   /** The client is a service whose tasks have credentials. */
   IsService: v.exactOptional(v.boolean()),
 });
+/** What a bus client needs to connect: its certificate, the CA's roots, and the managers' addresses. */
 const grant = v.object({
   ID: v.string(),
   Certificate: v.string(),

@@ -55,7 +55,10 @@ export const consumerView = v.object({
   ),
 });
 
-/** A client's own consumers and standby actors (docs/bus.md#durable-consumers). */
+/**
+ * Operations on a client's own consumers and standby actors (docs/bus.md#durable-consumers). A consumer is a stored position in the
+ * swarm's events. If several copies of a program run, one holds the lease of a consumer or actor (the holder), and the others stand by.
+ */
 export const consumerOperations = {
   'consumer.hold': {
     ...own,

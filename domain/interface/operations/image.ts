@@ -25,6 +25,7 @@ const imagesOfNodes = v.array(
     More: v.number(),
   }),
 );
+/** Identifies one build of an image, so that all nodes get the same one even if its name is reused. */
 const pin = v.object({
   id: v.pipe(v.string(), v.regex(/^sha256:[0-9a-f]{64}$/)),
   key: v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/)),

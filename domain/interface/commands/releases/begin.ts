@@ -17,8 +17,10 @@ import { nameIn } from './deploy.ts';
 import { Draft } from './draft.ts';
 import { addRelease, type OwnFields } from './record.ts';
 
+/** The fields of a deploy or rollback request that concern the release itself. */
 export interface Submitter {
-  readonly id: string;
+/** The name of the stack. */
+readonly id: string;
   readonly author?: string | undefined;
   readonly key?: string | undefined;
   readonly via?: string | undefined;
@@ -35,12 +37,14 @@ export interface Decided {
   readonly command: ReleaseRequest['command'];
   /** The draft with the changes to the stack's objects. */
   readonly draft: Draft;
+  /** The fields of the new release's record. */
   readonly own: OwnFields;
   readonly steps: readonly string[];
 }
 
 const defaultTimeoutMs = 600_000;
 
+/** Makes a client's text safe to store and print. Returns undefined for an empty one. */
 export const shortText = (text: string | undefined): string | undefined =>
   text ? printableLine(text.slice(0, limits.senderLengthMax)) : undefined;
 
@@ -57,6 +61,7 @@ const imageErrorsOf = ({ services = [] }: Submitter): readonly Standing[] =>
     typeof text === 'string' ? { name: nameIn(spec), state: 'failed', text } : [],
   );
 
+/** Returns the fields of a release that has not changed the stack, because it waits for its images or could not get them. */
 const unappliedFields = ({ commit, restores, content }: OwnFields): OwnFields => ({
   ...compact({ commit, restores }),
   content: { ...content, files: [] },
@@ -88,15 +93,18 @@ export function beginRelease(
   const deadline = ctx.now + timeoutMs;
   const warnings = [...new Set(draft.warnings)];
   const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
+  // The draft's changes to the release history. They are stored even if its changes to the stack are not applied.
   const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
   const unfinished = unfinishedOf(view, given.id);
   if (unfinished) draft.apply(endRelease(unfinished, 'replaced', ctx.now));
 
   const needsImages = !own.isRepeat && !given.ignoreImages;
+  // Images from a registry that this release itself starts cannot be fetched in advance.
   const ownRegistries = needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
   const work = own.work && { work: { ...own.work, timeoutMs } };
   const fields = { ...own, ...work, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
 
+  // This is the second decision of a request, after the fetch: the waiting release is applied instead of adding another.
   const fetched = view.get('release', given.fetched);
   if (fetched) {
     const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
@@ -116,6 +124,7 @@ export function beginRelease(
   }
 
   const release = add(draft, given, fields);
+  // For each changed image, the nodes that should fetch it before the stack changes.
   const likelyNodes = (needsImages ? imagesToFetch(view, given.id, own, ctx.now) : []).filter(
     ({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId),
   );
@@ -155,6 +164,7 @@ function add(draft: Draft, given: Submitter, own: OwnFields): Release {
     }),
     ...own,
   });
+  // A waiting deploy would undo a rollback or a replacement, so it is marked as overtaken, and then refused.
   const overtakes = given.replace || own.restores !== undefined;
   const queue = waiters.map((one) => (overtakes ? { overtakenBy: release.number, ...one } : one));
   if (queue.length > 0) draft.apply(patchOf('release', release.id, { queue }));

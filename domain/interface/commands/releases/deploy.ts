@@ -92,6 +92,7 @@ export class Deploy {
   readonly #draft: Draft;
   readonly #stack: string;
   readonly #apiVersion: string;
+  /** What others have changed in the stack while this release was fetching its images. The deploy preserves those changes. */
   readonly #interim: Interim;
 
   /**
@@ -116,6 +117,7 @@ export class Deploy {
     for (const service of servicesOf(draft.view, id))
       if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
         this.#prune(service, given.rollbackOnFailure === true);
+    // A service's label may name a job that runs before its update. The sort puts those jobs first.
     const jobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
     const steps = services
       .filter(({ spec }) => !this.#interim.keepsService(nameIn(spec)))
@@ -143,6 +145,7 @@ export class Deploy {
     this.steps.push(`Creating network ${nameIn(spec)}`);
   }
 
+  /** Creates a secret or config, or gives it new content and labels. */
   #file(kind: DependencyKind, given: object): void {
     const [draft, body] = [this.#draft, this.#body(given)];
     const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
@@ -153,9 +156,11 @@ export class Deploy {
       this.steps.push(`Creating ${kind} ${Name}`);
       return;
     }
+    // This release does not change the file, and somebody has given it a newer version during the image fetch, which stays.
     const preserved = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
     if (preserved && preserved.id !== known.id) return;
     const change = contentChangeOf(draft.ctx.sha256, known, Data);
+    // `kept`: the deploy brings a value that `natswarm secret update` has replaced, so the current value stays.
     if (change === 'kept') draft.warnings.push(rotatedSecretWarning(Name));
     if (change === 'changed' && stackOf(known.spec.Labels) === this.#stack)
       draft.run(renewCommandFor(kind), {
@@ -217,6 +222,7 @@ export class Deploy {
         return { ...one, [`${noun}ID`]: found?.id ?? 'unknown' };
       }),
     });
+    // The counter of `docker service update --force` must not fall back, because any change of it replaces the tasks.
     const forced = [template['ForceUpdate'], present?.spec.TaskTemplate.ForceUpdate];
     return {
       ...template,

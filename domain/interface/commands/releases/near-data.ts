@@ -36,6 +36,7 @@ function dataNodesOf(view: View, id: string, spec: ServiceSpec): readonly Node[]
   const started = [...view.tasksOfService(id)]
     .filter(({ runningAt }) => mounts.length > 0 && runningAt !== undefined)
     .sort((a, b) => Number(a.runningAt) - Number(b.runningAt));
+  // The newest started task of each slot, or of each node for a global service: later entries replace earlier ones.
   const last = new Map(started.map((task) => [task.slot || task.nodeId, task])).values();
   return (homes.length > 0 ? homes : [...last]).flatMap(({ nodeId }) => view.node(nodeId) ?? []);
 }

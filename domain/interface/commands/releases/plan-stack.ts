@@ -38,7 +38,8 @@ export function planStack(view: View, stack: string, ctx: Context): Plan {
 
 function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
   const { content, outcome, undone, work, deadline = 0 } = release;
-  // this comes first, because the rollback of a first release removes all its services
+  // `undone` is set once the automatic rollback has begun. This comes first, because the rollback of a first release removes all its
+  // services, which would look like a removed stack below.
   if (undone) return watchUndo(view, release, ctx);
   // somebody has removed the stack, and a rollback must not bring it back
   if (!content.services.some(({ id }) => view.service(id)))
@@ -50,6 +51,7 @@ function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
     : undo(view, release, work?.before ?? noContent, ctx);
 }
 
+/** Begins the automatic rollback of a failed release to the content `before`. */
 function undo(view: View, release: Release, before: StackContent, ctx: Context): readonly Change[] {
   const draft = new Draft(view, ctx);
   const { steps, refusals } = new Restore(draft, release.stack, before);
@@ -73,6 +75,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   );
   // one failed service does not end the rollback while others are still on their way
   const isStuck = awaited.length > 0 && inStates(awaited, 'waiting').length === 0;
+  // `hasRun` and `hasFailed` become true only when the state has lasted for a while.
   const { changes, hasRun, hasFailed } = trackStability(
     release,
     awaited.length === 0,

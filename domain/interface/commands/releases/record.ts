@@ -25,6 +25,7 @@ import { brokenServices, ranForMs } from '../../../releases/standing.ts';
 
 export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
+/** Adds a release to the draft. A deploy that changes nothing (`isRepeat`) reuses the last release's number. */
 export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
   const { number: last = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
   const number = own.isRepeat
@@ -57,6 +58,7 @@ function isLeftover(view: View, release: Release, content: StackContent): boolea
   const { failure, stack } = release;
   const earlier = historyOf(view, stack).findLast(isGood)?.content;
   const good = earlier ?? release.content;
+  // Returns how one service differs between two contents of the stack, or undefined if it does not.
   const between = (from: StackContent, to: StackContent, name: string) =>
     driftedIn(from, to).find((one) => one.name === name);
   return (failure?.services ?? []).some(({ name }) => {
@@ -79,9 +81,11 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
   const [current, present] = [currentOf(view, stack), contentOf(view, stack)];
   if (!current || unfinishedOf(view, stack) || fetchingOf(view, stack)) return [];
+  // `drifts` are earlier snapshots of the drifted stack that ran well, oldest first. They are taken off the release here.
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
   const isSame = !hasDrifted(current.content, present);
+  // `loop` names a service that entered a restart loop after the release had succeeded. It is updated only if the release still runs.
   const loop = isSame ? loopMarkOf(view, current, ctx.now, true) : current.loop;
   if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
   const isWell =
@@ -89,6 +93,7 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
     !mayStillLoop(view, current, present, ctx.now);
   if (isWell && isSame && isGood(current) && !loop) return [];
   const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  // Soon after a failed release, the stack may be a mix of old and new versions, which is no target for a rollback.
   const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
   return well.slice(-driftsRetained).flatMap((content) => {
     if (mayBeMix && isLeftover(view, current, content)) return [];
@@ -112,7 +117,8 @@ export function defaultTargetOf(
   const present = contentOf(view, stack);
   const latest = recorded.findLast(({ content }) => hasDrifted(content, present)) ?? current;
   const broken = brokenServices(view, stack, ctx.now).map(({ name }) => name);
-  // a setting that somebody has adjusted, and that works, does not make another version
+  // The latest release is itself a target if the stack has left it: it was removed, or a drifted service has another image or is broken.
+  // A setting that somebody has adjusted, and that works, does not make another version.
   const isReplaced =
     present.services.length === 0 ||
     driftedIn(latest.content, present).some(

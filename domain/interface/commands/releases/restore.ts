@@ -24,6 +24,7 @@ import { withReachableData, withTrackedDirectories } from './near-data.ts';
  */
 function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
   const [own, newest] = [view.get(kind, id), newestOf(view, kind, name)];
+  // A rotation withdraws a secret's old version. A deleted config is replaced only by one with the same content.
   if (kind === 'secret') return own && !own.isWithdrawn ? own : newest;
   return own ?? (newest && versionOf(kind, newest).digest === digest ? newest : undefined);
 }
@@ -40,6 +41,7 @@ function withScale(
   deployed?: ServiceSpec,
 ): ServiceSpec {
   const { Mode, TaskTemplate } = present;
+  // The present count stays if both specs autoscale, or if it differs from the deployed count.
   const isScaled =
     (scaleRuleOf(spec) && scaleRuleOf(present)) ?? (deployed && !sameData(deployed.Mode, Mode));
   return {
@@ -55,6 +57,7 @@ export class Restore {
   readonly refusals: readonly Fault[];
   readonly #draft: Draft;
   readonly #stack: string;
+  /** What others have changed in the stack while this rollback was fetching its images. The restore preserves those changes. */
   readonly #interim: Interim;
   /** The present IDs of recorded secrets, configs and networks. */
   readonly #ids = new Map<string, string>();
@@ -74,6 +77,7 @@ export class Restore {
     this.#interim = new Interim(draft.view, fetched);
     [this.#draft, this.#stack] = [draft, stack];
     for (const file of content.files) this.#file(file);
+    // Remove the services that the content lacks. A mode cannot be changed, so a service with another mode is removed and created again.
     for (const { id, spec } of servicesOf(draft.view, stack)) {
       const wanted = content.services.find((one) => one.spec.Name === spec.Name);
       if (wanted && modeOf(wanted.spec) === modeOf(spec)) continue;
@@ -90,6 +94,7 @@ export class Restore {
     ]);
   }
 
+  /** Chooses the version to use for a recorded secret or config. If that is an older one of this stack, it gets the name back. */
   #file(file: FileVersion): void {
     const [draft, { kind, name }] = [this.#draft, file];
     const isPreserved = this.#interim.keptFiles.some(({ id }) => id === file.id);
@@ -132,9 +137,11 @@ export class Restore {
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
     const tracked = withTrackedDirectories(view, this.#withPresentIds(old));
+    // A replicated database keeps its present quorum label, or the rollback would stop all its members at once.
     const found = present ? withQuorumOf(present.spec, tracked) : tracked;
     const placed = current ? withReachableData(this.#draft, present?.id ?? id, found) : found;
     const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
+    // If the current release itself is restored (`deployed === old`), the replica count is restored too, unless the service autoscales.
     const spec = present
       ? this.#interim.merged(withScale(placed, present, deployed === old ? undefined : deployed))
       : placed;
