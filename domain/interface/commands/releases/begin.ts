@@ -19,8 +19,8 @@ import { addRelease, type OwnFields } from './record.ts';
 
 /** The fields of a deploy or rollback request that concern the release itself. */
 export interface Submitter {
-/** The name of the stack. */
-readonly id: string;
+  /** The name of the stack. */
+  readonly id: string;
   readonly author?: string | undefined;
   readonly key?: string | undefined;
   readonly via?: string | undefined;
