@@ -79,6 +79,7 @@ export function readConfig(command: Command): Config {
       `"${remote}" without TLS would give anyone who can connect root access to this machine: use --tls-dir ` +
         '(`natswarm api-certificates` creates the certificates), or --insecure-tcp',
     );
+  // Only a dashboard that is disabled (an empty address) or on a loopback address may do without TLS.
   if (!/^(?:$|127\.|localhost:|\[::1\])/.test(values.dashboardAddr) && values.tlsDir === '')
     throw new Error(
       `"dashboard" at ${values.dashboardAddr} can be reached by others: use --tls-dir, or 127.0.0.1`,
@@ -99,7 +100,7 @@ function collectorIn(env: Readonly<Record<string, string | undefined>>): string 
   const { OTEL_EXPORTER_OTLP_ENDPOINT: all = '', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: own = '' } =
     env;
   try {
-    // the variable for traces has the whole path
+    // The variable for traces already has the whole path, so `collector` only validates it, and throws if it is invalid.
     return own === '' ? collector(all) : collector(own) && own;
   } catch {
     return '';
@@ -147,6 +148,7 @@ function parseFile(path: string, read: () => string): ReadonlyMap<string, unknow
   return new Map(Object.entries(parsed));
 }
 
+/** Returns a setting's value: that of a flag or a non-empty variable, or else that of the file, or else the default. */
 function valueOf(
   setting: Setting,
   command: Command,

@@ -106,9 +106,11 @@ async function serve(
   pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
+  // Steps that need a real Docker Engine are skipped if `parts.executor` replaces it.
   const bypass = new GatewayBypass(new EngineClient(config.engineSocket), report);
   if (parts.executor === undefined) background(bypass.follow(scope), report, 'dns_bypass_not_set');
   const { registry = new Registry() } = parts;
+  // The supervisor escalates when it gives up restarting its actors. That rejects this promise, and the daemon exits.
   const { promise: escalated, reject: escalate } = Promise.withResolvers<never>();
   const reportNode: Report = (event, fields, level) =>
     report(event, { node: node.local().nodeId, ...fields }, level);
@@ -138,6 +140,7 @@ async function serve(
   );
   const log = actorLog(logger, { actor: 'api' });
   const api = nodeApi(node, config, files, log);
+  // SIGHUP renews the node's certificate.
   const renew = (): void => node.renew();
   process.on('SIGHUP', renew);
   // `beforeEngineStops` sends this signal. The daemon keeps serving DNS to the containers while they stop.

@@ -34,6 +34,7 @@ export function createLogger(level: string, destination: DestinationStream = log
 
 /** The log events of attempts that are retried automatically. `boundedReport` treats their repetitions as one series. */
 const series: Series = {
+  // Each event of a failed attempt, with the log field that tells its targets apart, or '' if there is only one target.
   tries: {
     bus_not_reached: '',
     hello_refused: '',
@@ -45,6 +46,7 @@ const series: Series = {
     state_not_fetched: 'from',
     traces_not_sent: '',
   },
+  // A success is logged only if the failure that it ends was logged.
   successes: { bus_reached: 'bus_not_reached' },
 };
 

@@ -15,6 +15,8 @@ import { connectFrom, connectToTask } from './task-network.ts';
 /**
  * Fetches a URL from inside the network namespace of a local task, without following redirects. It can therefore reach only what the
  * task itself can reach.
+ * A URL without a host, such as `http://:8080/`, addresses the task itself, and `ownPort` is its port.
+ * With `route`, the task is an HTTPS proxy and the URL names one of its backends. The result then only tells whether that responded.
  */
 export async function probeTask(
   engineSocket: string,

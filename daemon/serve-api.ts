@@ -30,6 +30,7 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
     connect: externalCas(files),
     onCaFailure: (url, error) => log('external_ca_failed', { url, error: String(error) }, 'warn'),
   });
+  // The TCP addresses at which the API is served without TLS, and so is open to anyone.
   const remote = config.tlsDir === '' ? config.hosts.filter(isTcp) : [];
   return createApi({
     swarm,
@@ -82,6 +83,7 @@ function placeOf(url: string): { readonly host: string; readonly port: number } 
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || 80) };
 }
 
+/** Listens on the `tcp://` hosts, and relays their requests to the API through an internal socket. Returns a function that stops. */
 async function serveRemotes(
   api: Api,
   { hosts, runDir, tlsDir }: Config,

@@ -14,8 +14,9 @@ import type { ManagerWiring } from './wiring.ts';
 const earlyEvents = new WeakMap<RunningManager, () => EventFeed | undefined>();
 
 /**
- * Opens a manager, and derives the events of its journal's last records again: the archive is written in the background, so a crash
- * may have lost them. The records that it applies before it serves clients are not in the archive either.
+ * Opens a manager, and collects the events of the records that it applies before it serves clients, so that they can be archived then.
+ * That includes the journal's last records, which it replays: the event archive is written in the background, so a crash may have
+ * lost their events.
  */
 export async function openManager(options: ManagerOptions): Promise<Manager> {
   let feed: EventFeed | undefined;

@@ -79,6 +79,7 @@ const level = (text: string): string => {
     `unknown level "${text}". Allowed choices are ${logLevels.join(', ')}${didYouMean(text, logLevels)}.`,
   );
 };
+/** Returns the parser of a repeatable flag. It splits a value at commas, and appends the items to those of earlier occurrences. */
 const list =
   (item: (text: string) => string, comma = /,/) =>
   (text: string, before: readonly string[] | undefined): readonly string[] => [

@@ -58,6 +58,7 @@ export function spanExporter(options: ExporterOptions): SpanSource & { stop(): P
         parent === null
           ? ROOT_CONTEXT
           : trace.setSpanContext(ROOT_CONTEXT, { ...parent, isRemote: true });
+      // The span of an API request is named after its method and path, such as `POST /services/create`.
       const kind = name.includes(' /') ? SpanKind.SERVER : SpanKind.INTERNAL;
       const span = spans.startSpan(name, { kind, attributes: attributesOf(fields) }, context);
       if (!span.isRecording()) return undefined;

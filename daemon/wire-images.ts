@@ -71,7 +71,9 @@ export function nodeImages(
       bytesPerS: config.imageMbPerS * 1e6,
       report,
     });
+  // Signals that this node's images or its image port have changed. It does nothing until `watch` is called.
   let announce = (): void => undefined;
+  // The last error of listening, so that a repeated one is logged only once.
   let problem = '';
   const tryListen = async (): Promise<void> => {
     try {

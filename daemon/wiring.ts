@@ -36,6 +36,7 @@ export async function openBus(
 ): Promise<BusConnection> {
   const onError = (error: Error, subject: string): void =>
     // A failed connection attempt is no warning: it is retried, and fails for a while at every start.
+    // The subject of such an attempt is empty.
     subject === ''
       ? report('bus_not_reached', { error })
       : report('bus_failed', { error, subject }, 'warn');
@@ -89,6 +90,7 @@ export const externalCas = (files: NodeFiles): CfsslConnect =>
     responseBytesMax: limits.externalCaResponseBytesMax,
   });
 
+/** Opens a plain NATS connection to this manager's own nats-server, as one of the daemon's internal users. */
 export function ownLink(
   { config, files, logger }: ManagerWiring,
   identity: NodeIdentity,

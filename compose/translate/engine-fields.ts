@@ -32,8 +32,10 @@ function withHostPorts(service: ComposeService): ComposeService {
   const { ports = [], network_mode: mode } = service;
   const hostPorts = ports.filter((port) => port.mode === 'host');
   if (!hostPorts.some(isBound) || mode === 'host' || mode === 'none') return service;
+  // Returns the entries for the same port, including this one. They differ only in `host_ip`.
   const twinsOf = (port: ComposePort): readonly ComposePort[] =>
     hostPorts.filter((other) => keyOf(other) === keyOf(port));
+  // `isBound` means published on one address only. A port that is also published on all addresses needs no binding.
   const bindings = hostPorts
     .filter((port) => twinsOf(port).every(isBound))
     .map((port) => `${keyOf(port)}=${port.host_ip}`);

@@ -8,6 +8,7 @@ import type { ComposeProject } from './stack-file.ts';
 
 type Named = readonly [name: string, service: ComposeService & { readonly image: string }];
 
+/** Returns the services that have a `build` section, each with its image name. As in Compose, the default is `PROJECT-SERVICE`. */
 export const builtServices = ({ name: project, services = {} }: ComposeProject): readonly Named[] =>
   Object.entries(services).flatMap(([name, service]) =>
     service.build === undefined
@@ -22,6 +23,7 @@ export interface Build {
   readonly id: string;
 }
 
+/** `LocalImages` lists the locally built or loaded images to which natswarm has pinned the service. */
 type DeployedService = ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] };
 
 /**
@@ -36,6 +38,7 @@ export async function withBuiltImages(
 ): Promise<ComposeProject> {
   const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
   const entries = Object.entries(named).map(async ([name, service]) => {
+    // A service whose name is invalid in a swarm has been renamed, but builds know it by its name in the Compose file.
     const { image = '', 'x-original-name': original = name } = service;
     const own = builds.find((one) => one.services.includes(original));
     const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
@@ -72,6 +75,7 @@ async function reusableImageName(
   { image, id }: Build,
 ): Promise<ImageName | undefined> {
   const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Image ?? '';
+  // A content-based tag ends with the first 12 digits of the image ID.
   const [presentId] = /[0-9a-f]{12}$/.exec(present) ?? [];
   if (presentId === undefined || id.startsWith(`sha256:${presentId}`)) return undefined;
   const name = contentName(image, presentId);

@@ -29,6 +29,7 @@ export function withFieldsLabelled(project: ComposeProject, target: LabelTarget)
     const bound = withPortBindings(withEngineLabels(confined));
     const service = asSidecar(withHostAlias(bound, services), services, target.stack);
     const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
+    // With `unless-done`, a task that exits with code 0 counts as complete and is not restarted.
     return isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service;
   });
   return { ...project, services: labelled };
@@ -43,11 +44,15 @@ function runsOnce(
   deployed: ApiService | undefined,
 ): boolean {
   if ((restart ?? deploy.restart_policy) !== undefined) return false;
+  // `canEnd` reports whether the deployed service already leaves a task stopped after exit code 0.
   if (deployed !== undefined) return canEnd(deployed.Spec);
   return (deploy.replicas ?? scale) === undefined && deploy.mode !== 'global';
 }
 
-/** Moves each sidecar's ports to its owner, because a sidecar listens in its owner's network namespace. */
+/**
+ * Moves each sidecar's ports to its owner, because a sidecar listens in its owner's network namespace.
+ * A sidecar is a service with `network_mode: service:OWNER`.
+ */
 function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
   const portsIn = (name: string): readonly ComposePort[] => [
     ...(services[name]?.ports ?? []),
@@ -71,7 +76,10 @@ function withRoutes(service: ComposeService): ComposeService {
   return withDeployLabels({ ...service, labels: others }, Object.fromEntries(routes));
 }
 
-/** Copies `expose` into a label if a route has no port, so that the route can use it. A range gives its two ends, so it is ambiguous. */
+/**
+ * Copies the TCP ports of `expose` into a label if an HTTP route has no port, so that the proxy can default to the only exposed one.
+ * A range such as `8000-8010` is listed as its first and last port. Those count as two ports, so neither becomes the default.
+ */
 function withExposed(service: ComposeService): ComposeService {
   const { expose = [], deploy } = service;
   const isDetected = httpRoutesOf(deploy?.labels)?.some(({ port }) => port === undefined);
@@ -82,6 +90,7 @@ function withExposed(service: ComposeService): ComposeService {
   return withDeployLabels(service, { [httpLabels.expose]: ports.join() });
 }
 
+/** Moves `group_add` and the security option `no-new-privileges` into container labels, because a stack file cannot apply them. */
 function withPrivileges({
   group_add: groups = [],
   security_opt: options = [],
@@ -115,6 +124,7 @@ function withPortBindings(service: ComposeService): ComposeService {
           one.protocol === port.protocol &&
           !isIPv6(one.host_ip ?? ''),
       ).length === 1;
+    // The label can bind only a routing mesh port with one fixed number to one IPv4 address. Any other port keeps its `host_ip`.
     if (
       !isIPv4(ip) ||
       ip === '0.0.0.0' ||
@@ -132,6 +142,7 @@ function withPortBindings(service: ComposeService): ComposeService {
   );
 }
 
+/** Adds `hostname` as a network alias, so that other services resolve it as under Compose. Skips templates and service names. */
 function withHostAlias(service: ComposeService, services: ComposeServices): ComposeService {
   const { hostname = '', networks } = service;
   const isServiceName = Object.entries(services).some(
@@ -145,6 +156,7 @@ function withHostAlias(service: ComposeService, services: ComposeServices): Comp
   return { ...service, networks: aliased };
 }
 
+/** Replaces `network_mode: service:OWNER` by the sidecar label, and drops `container_name` and the implied dependency on the owner. */
 function asSidecar(
   given: ComposeService,
   services: ComposeServices,

@@ -36,6 +36,8 @@ function bytesIn(size: string): number | undefined {
 /**
  * Returns all of a service's mounts in stack file format.
  * @param supportedVolumes The service's volumes, without the fields that swarm services lack.
+ * @param projectDir The project directory, if the service may run on nodes that lack it. Bind mounts from it cause a warning.
+ * @param note Tells the user about a field that is ignored or changed. The kind `remark` means that no action is needed.
  */
 export function mountsOf(
   service: ServiceMounts,
@@ -85,8 +87,10 @@ export const tmpfsEntriesOf = ({ tmpfs = [], volumes = [] }: ServiceMounts): rea
   }),
 ];
 
+/** Matches the tmpfs options that Docker Engine applies anyway, so that dropping them changes nothing. */
 const engineDefault = /^(?:defaults|rw|noexec|nosuid|nodev|mode=1777)$/;
 
+/** Warns about the tmpfs options that a stack file drops, unless the service's tmpfs label carries that mount. */
 function noteLostOptions(service: ServiceMounts, note: Note): void {
   for (const entry of tmpfsEntriesOf(service)) {
     const [target, options] = tmpfsParts(entry);

@@ -27,6 +27,7 @@ export function withStartPeriod(
   // 0s is the default, which public files often spell out
   if ((check.start_period ?? '0s') !== '0s') return service;
   const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Healthcheck;
+  // A deployed service gets the default only if it already has it. The API's durations are in nanoseconds.
   if (deployed !== undefined && present?.StartPeriod !== startPeriodS * 1e9) return service;
   const { interval = '' } = check;
   const pace = shortInterval.test(interval) && { start_interval: interval };
@@ -38,6 +39,7 @@ export function withOwnName(
   service: ComposeService,
   deployed: ApiService | undefined,
 ): ComposeService {
+  // The value `task` selects the task's address. A deployed service keeps the value that it has, or stays without the label.
   const value = deployed === undefined ? 'task' : deployed.Spec.Labels?.[ownNameLabel];
   return value === undefined ? service : withDeployLabels(service, { [ownNameLabel]: value });
 }
@@ -61,6 +63,7 @@ export function withTmpfsOptions(
 ): ComposeService {
   const entries = tmpfsEntriesOf(service).filter(isTmpfsEntry);
   const { Labels: labels, Mounts: mounts } = deployed?.Spec.TaskTemplate.ContainerSpec ?? {};
+  // The label replaces the tasks, so it is added only together with a new tmpfs mount. Compose prints `$` as `$$`.
   const isNew = (entry: string): boolean =>
     !mounts?.some(({ Target }) => Target === tmpfsParts(entry)[0].replaceAll('$$', '$'));
   const applies = labels?.[tmpfsLabel] !== undefined || entries.some(isNew);

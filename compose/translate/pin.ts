@@ -45,6 +45,7 @@ const pinPrefix = 'node.id==';
 const constraintsOf = ({ deploy }: ComposeService): readonly string[] =>
   deploy?.placement?.constraints ?? [];
 
+/** Reports whether the placement constraints in the service's Compose file admit the node. */
 const allows = (service: ComposeService, node: ApiNode | undefined): node is ApiNode =>
   node !== undefined && nodeMatches(parseConstraints(constraintsOf(service)), asNode(node));
 
@@ -53,6 +54,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   const { service } = request;
   const { here, nodes, projectDir } = target;
   const mounts = (service.volumes ?? []).filter((one) => pathWithin(projectDir, one) !== undefined);
+  // The other placement options, `preferences` and `max_replicas_per_node`, ask for replicas on several nodes (rule 3).
   const { constraints: _, ...spreading } = service.deploy?.placement ?? {};
   const isSpread = Object.keys(spreading).length > 0 && (service.deploy?.replicas ?? 1) > 1;
   if (mounts.length === 0 || isSpread) return service;
@@ -61,7 +63,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
   // The service runs on several nodes, so all of them have the directory.
   if (others.length > 0) return service;
   if (location !== undefined) {
-    // after a restore of the swarm, a new server stands in for the node
+    // The node is found by constraint rather than by ID, because after a restore of the swarm a new server stands in for the old one.
     const pin = parseConstraints([pinPrefix + location.nodeId]);
     const node = nodes.find((one) => nodeMatches(pin, asNode(one)));
     const isWritten = mounts.some(({ read_only }) => !read_only);
@@ -77,6 +79,7 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
 export const keepsProjectDir = (request: PinRequest, target: PinTarget): boolean =>
   locationsOf(request, target).length > 0;
 
+/** Throws unless the Compose file names a replacement for the removed node, so that the service does not start without its data. */
 function requireNewNode({ name, service }: PinRequest, { nodeId, dir }: Location): void {
   if (constraintsOf(service).some((one) => /^\s*node\.(?:id|hostname)\s*==/i.test(one))) return;
   throw new Error(
@@ -101,7 +104,7 @@ function pinnedToExisting(
   const volumes = (service.volumes ?? []).map((mount) => {
     const path = pathWithin(projectDir, mount);
     if (path === undefined) return mount;
-    // a link to shared data may be in an earlier checkout than the other mounts
+    // On another node, a deployed mount keeps its source: a link to shared data may be in an earlier checkout than the other mounts.
     const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts?.find(
       ({ Source = '', Target }) =>
         !isHere &&
@@ -109,12 +112,14 @@ function pinnedToExisting(
         Source.endsWith(`/${path}`) &&
         !hostPaths.includes(Source),
     );
+    // A stack file needs `$` escaped as `$$`.
     const source = (present?.Source ?? join(dir, path)).replaceAll('$', () => '$$');
     return { ...mount, source, 'x-project-path': path, 'x-on-pinned-node': !isHere };
   });
   return pinnedTo(node, { ...service, volumes }, projectDir);
 }
 
+/** Adds the `node.id==` constraint, and records the project-relative path of each mount from the project directory. */
 function pinnedTo({ ID }: ApiNode, service: ComposeService, projectDir: string): ComposeService {
   const volumes = (service.volumes ?? []).map((mount) => {
     const path = pathWithin(projectDir, mount);
@@ -129,6 +134,7 @@ function pinnedTo({ ID }: ApiNode, service: ComposeService, projectDir: string):
 function locationsOf(request: PinRequest, target: PinTarget): readonly Location[] {
   const { service, deployed } = request;
   const dir = deployed && projectDirOf(deployed, request, target);
+  // A service that mounts nothing from the project yet joins the first pinned service that mounts one of the same paths (rule 1).
   if (deployed === undefined || dir === undefined)
     return target.services
       .flatMap((other) => {
@@ -138,7 +144,8 @@ function locationsOf(request: PinRequest, target: PinTarget): readonly Location[
       .slice(0, 1);
   const pin = pinOf(deployed, constraintsOf(service));
   if (pin !== undefined) return [{ nodeId: pin, dir }];
-  // without a pin, its own constraints place it, unless it could now start on this node without its data
+  // The service is deployed without a pin. If its constraints exclude this node, they alone place it. Otherwise it would be pinned
+  // here, away from its data, so the nodes on which it last ran are returned.
   if (!allows(service, target.here)) return [];
   return lastNodesOf(deployed, target).map((nodeId) => ({ nodeId, dir }));
 }
@@ -163,6 +170,7 @@ function projectDirOf(
     const path = pathWithin(projectDir, mount);
     return binds.flatMap(({ Source = '', Target }) => {
       const isSameTarget = Target === mount.target;
+      // The empty path is the project directory itself, which can be recognized only by its target in the container.
       if (path === '' && isSameTarget) return { dir: Source, isSameTarget };
       const dir = path && dirAbove(path, Source);
       return dir ? { dir, isSameTarget } : [];

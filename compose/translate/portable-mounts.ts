@@ -78,6 +78,7 @@ function isWritableByServiceUser(path: string, { user = '' }: ComposeService): b
   const stats = statSync(path, { throwIfNoEntry: false });
   const [uid = '', gid] = user.split(':');
   if (stats === undefined || ['', '0', 'root'].includes(uid)) return false;
+  // The write permission of the group if the user is in it, and otherwise that of others.
   const writeBit = gid === `${stats.gid}` ? 0o020 : 0o002;
   return uid === `${stats.uid}` || (stats.mode & writeBit) !== 0;
 }
@@ -93,6 +94,7 @@ function convertedForm(
   const { Type, Source = '' } = Mounts?.find(({ Target }) => Target === target) ?? {};
   if (Source.startsWith(`${stack}_${directoryVolumePrefix}`)) return 'volume';
   const isFile = [...(Configs ?? []), ...(Secrets ?? [])].some(({ File }) => File?.Name === target);
+  // A directory whose files were sent is deployed as a tmpfs, with the files mounted into it.
   return isFile || Type === 'tmpfs' ? 'files' : undefined;
 }
 
@@ -135,12 +137,15 @@ const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
 export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
   new Conversion(project, target).result();
 
+/** The conversion of one project. It collects the volumes, files and obstacles while it converts each service. */
 class Conversion {
   readonly #project: ComposeProject;
   readonly #target: PortableTarget;
   readonly #contents: Contents;
   readonly #obstacles = new Map<string, string>();
+  /** The volumes so far, by project path. `method` is the backup method from `natswarm.directories`: `live`, `stop` or `none`. */
   readonly #volumes = new Map<string, { readonly subpaths: Set<string>; method?: string }>();
+  /** The size in bytes of each file that is sent as a config or secret, by its path. */
   readonly #sent = new Map<string, number>();
   /** The project mounts, by service name. */
   readonly #mounts: Readonly<Record<string, readonly ProjectMount[]>>;
@@ -154,6 +159,8 @@ class Conversion {
     this.#mounts = mapped(project.services ?? {}, (_, name) =>
       projectMountsOf(project, name, target),
     );
+    // A writable directory becomes a volume if the nodes lack its path, or if an earlier deploy has created its volume. The project
+    // directory itself (the path '') never does, nor do the mounts of a service that is global or has the volume policy `any`.
     const written = Object.entries(project.services ?? {})
       .flatMap(([name, service]) => (isEverywhere(service) ? [] : this.#mountsOf(name)))
       .filter(
@@ -162,7 +169,7 @@ class Conversion {
       )
       .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#exists(one.path)))
       .map(({ path }) => path);
-    // a directory that has its own volume keeps it when the one above it is mounted too
+    // A directory inside another one shares the outer one's volume, unless it already has a volume of its own.
     this.#written = written.filter(
       (path) =>
         this.#exists(path) || !written.some((other) => other !== path && isWithin(path, other)),
@@ -198,6 +205,7 @@ class Conversion {
     };
   }
 
+  /** Returns the sent files and the other volumes that are inside a directory, relative to it. */
   #separateIn(dir: string): readonly string[] {
     const volumes = [...this.#volumes.keys()].map((path) => join(this.#target.projectDir, path));
     return [...this.#sent.keys(), ...volumes]
@@ -225,16 +233,19 @@ class Conversion {
     );
   }
 
+  /** Reports whether the swarm already has the volume for this project path. */
   #exists(path: string): boolean {
     return this.#target.volumes.has(`${this.#target.stack}_${volumeKey(path)}`);
   }
 
+  /** Returns the innermost directory that becomes a volume and contains this project path, if there is one. */
   #volumeOf(path: string): string | undefined {
     return this.#written
       .filter((dir) => isWithin(path, dir))
       .sort((a, b) => b.length - a.length)[0];
   }
 
+  /** Replaces each selected mount by a volume, or else by its files. A mount for which neither works stays a bind mount. */
   #converted(name: string, service: ComposeService): ComposeService {
     const selected = this.#selected(name);
     if (selected.length === 0) return service;
@@ -248,6 +259,7 @@ class Conversion {
         return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
       const found = this.#filesOf(mount, isFile);
       if ('obstacle' in found) {
+        // A mount that was converted before cannot fall back to a bind mount, because the remote nodes lack its path.
         if (this.#target.isRemote && deployedForm !== undefined)
           throw new Error(
             `nothing was deployed, because ./${path} can no longer be sent to ${name}: ${found.obstacle}`,
@@ -260,13 +272,14 @@ class Conversion {
         this.#target.warn(
           `${name}: ./${path} is sent with the release, and is read-only in the container`,
         );
-      // a bind mount would hide the image's files in that directory
+      // A directory gets a tmpfs, which hides the image's files there as the bind mount would have done.
       return isFile ? [] : [{ type: 'tmpfs', target: mount.target ?? '', tmpfs: { size: '1m' } }];
     });
     const converted = this.#withoutListed({ ...service, volumes });
     return withFiles(converted, files, this.#target, this.#contents);
   }
 
+  /** Returns the volume mount that replaces a bind mount of `subpath` within `dir`. It also records the volume and tells the user. */
   #asVolume(
     name: string,
     service: ComposeService,

@@ -34,7 +34,7 @@ export function portsOf(
   );
   const [address = ''] = addresses;
   const bind = addresses.size === 1 && isIPv4(address) ? address : undefined;
-  // a port that is meant for one address must not be open at all of them
+  // Without a common address, a port with its own address is dropped: a stack file would open it on all of the node's addresses.
   const published = ports.filter((port) => {
     if (bind !== undefined || !isBound(port)) return true;
     note(

@@ -94,11 +94,14 @@ export function networkOfMode(
   { network_mode: mode }: ComposeService,
 ): readonly [string, Fields] | undefined {
   if (mode === 'host') return ['network-of-the-node', { external: true, name: mode }];
-  // services cannot have the engine's network `none`
+  // A swarm service cannot join the engine's network `none`, so it gets an internal network of its own.
   return mode === 'none' ? [`${name}-alone`, { internal: true }] : undefined;
 }
 
-/** Translates a service to the form of stack files. Throws for one that cannot be deployed. */
+/**
+ * Translates a service to stack file format. Throws for one that cannot be deployed.
+ * @param note Tells the user about a field that is ignored or changed. The kind `remark` means that no action is needed.
+ */
 export function stackService(
   name: string,
   services: ComposeServices,
@@ -127,6 +130,7 @@ export function stackService(
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
     note('ports', 'ignored; host networking exposes all container ports', 'remark');
+  // A service that is pinned to a node needs no warning that other nodes lack its bind mounts.
   const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
     one.startsWith('node.id=='),
   );
@@ -197,6 +201,7 @@ function jobBefore(name: string, services: ComposeServices, note: Note): string 
   return last;
 }
 
+/** Returns the `deploy` fields that are derived from Compose's own, such as `scale`, `restart` and `mem_limit`. */
 function deployOf(
   { deploy = {}, restart, scale, ...service }: ComposeService,
   job: boolean,
@@ -233,6 +238,7 @@ function restartPolicyOf(restart = ''): Fields | undefined {
   return isCount ? { condition: word, max_attempts: attempts } : undefined;
 }
 
+/** Merges limits or reservations: `deploy.resources` wins over service-level fields such as `mem_limit`. Devices are dropped. */
 function amounts(
   given: Amounts = {},
   own: { readonly [K in keyof Amounts]: Amounts[K] | undefined },
@@ -274,7 +280,8 @@ export function startsAfter(
       );
     const { healthcheck } = services[other];
     if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable) {
-      // the dependency could never become healthy first
+      // Tasks wait until a dependency is healthy. If its health check has this service as the host of a URL (after `//` or `@`), the
+      // two would wait for each other forever.
       if (
         healthcheck.test
           ?.join(' ')
@@ -294,6 +301,7 @@ export function startsAfter(
         'remark',
       );
     }
+    // A service can wait for a job only to complete, and for any other service only if that one keeps running.
     if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
       return [other];
     note(
@@ -330,6 +338,7 @@ function linkedAs(name: string, services: ComposeServices): string | undefined {
   return targets.size === 1 ? [...targets][0] : undefined;
 }
 
+/** Returns the service's networks. Its `container_name`, its original name and other services' `links` to it become aliases. */
 function networksOf(
   name: string,
   services: ComposeServices,
@@ -389,6 +398,7 @@ function noteMode(mode: string, note: Note): void {
   else note(`network_mode ${mode}`, `ignored; ${instead}, so list that network under "networks"`);
 }
 
+/** Returns the container labels, including natswarm's labels for `devices` and `privileged`, which swarm services lack. */
 function containerLabels(
   { devices = [], privileged, labels = {} }: ComposeService,
   note: Note,
@@ -398,6 +408,7 @@ function containerLabels(
     const { source, target = source, permissions = 'rwm' } = deviceOf(device);
     const isPlain = source === target && permissions === 'rwm';
     const word = isPlain ? source : `${source}:${target}:${permissions}`;
+    // The label's parser decides whether the device is supported.
     if (devicesOf({ 'natswarm.devices': word }).length === 1) return [word];
     note(`devices ${source}`, 'ignored; only devices under /dev are supported');
     return [];

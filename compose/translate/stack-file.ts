@@ -74,6 +74,7 @@ export const variablesOf = ({ secrets, configs }: ComposeProject): readonly stri
 /** Translates a compose project to a file for `docker stack deploy`. Throws for one that cannot be deployed. */
 export function stackFile(project: ComposeProject, place: StackPlace): StackFile {
   const [notes, remarks] = [new Map<string, Noted[]>(), new Map<string, Noted[]>()];
+  // Returns the callback that collects one object's ignored or changed fields. `instead` is the explanation that groups them.
   const noteOf =
     (object: string): Note =>
     (field, instead, kind) => {
@@ -189,6 +190,7 @@ function stackNetwork(network: WithDriver | null, note: Note): unknown {
   return others;
 }
 
+/** Returns the networks that stand in for `network_mode` `host` and `none`. Throws if a declared network has the same key. */
 const networksOfModes = (services: ComposeServices, declared: Fields = {}): Fields =>
   Object.fromEntries(
     Object.entries(services).flatMap(([name, service]) => {

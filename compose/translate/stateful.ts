@@ -22,9 +22,11 @@ import { sourcesOf } from './volumes-from.ts';
 /** The facts about the swarm that the placement of data depends on. */
 export interface DeployTarget extends PinTarget {
   readonly stack: string;
+  /** Whether the swarm has a default volume policy, which a deploy must not override. */
   readonly hasDefaultPolicy: boolean;
 }
 
+/** Adds service labels. Undefined values are skipped, and a label that the service already has wins. */
 export const withDeployLabels = (service: ComposeService, labels: Fields): ComposeService => ({
   ...service,
   deploy: {
@@ -38,6 +40,7 @@ export const deployedAs = (
   name: string,
 ): ApiService | undefined => services.find(({ Spec }) => Spec.Name === `${stack}_${name}`);
 
+/** Returns the service whose network namespace this one shares through `network_mode: service:NAME`, if any. */
 export const ownerIn = ({ network_mode: mode = '' }: ComposeService): string | undefined =>
   /^service:(.+)/.exec(mode)?.[1];
 
@@ -47,6 +50,8 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
   const hostPaths = hostPathsOf(project, target.projectDir);
   const services = mapped(project.services ?? {}, (service, name) => {
     const hasVolume = service.volumes?.some(({ type, source }) => type === 'volume' && source);
+    // As under Compose, tasks stay on the node that has their volumes (`pinned`), and anonymous volumes outlive a task (`keep`).
+    // Peers are placed together. The policy `any` lets a task run on any node, without its data.
     const labelled = withDeployLabels(service, {
       [volumeLabels.policy]: hasVolume && !target.hasDefaultPolicy ? 'pinned' : undefined,
       [volumeLabels.peers]: peersIn(project, name).join() || undefined,
@@ -80,6 +85,7 @@ function peersIn(
   { services = {}, volumes = {} }: ComposeProject,
   first: string,
 ): readonly string[] {
+  // Two services are tied if their lists overlap: a service's name, its network owner, its `volumes_from` and its node-local volumes.
   const tiesOf = (name: string): readonly string[] => {
     const service = services[name] ?? {};
     const local = (service.volumes ?? []).flatMap(({ type, source = '' }) => {
@@ -92,15 +98,20 @@ function peersIn(
     return isEverywhere(service) ? [] : [name, ownerIn(service) ?? name, ...sources, ...local];
   };
   const group = new Set([first]);
+  // The loop also visits the names that it adds, which finds the indirect ties.
   for (const name of group) {
     const ties = tiesOf(name);
     for (const other of Object.keys(services))
       if (tiesOf(other).some((tie) => ties.includes(tie))) group.add(other);
   }
+  // The first entry is the service itself.
   return [...group].slice(1, limits.volumePeersMax + 1).sort();
 }
 
-/** Turns small read-only files into configs. Private files stay mounts, because the API shows configs; so do those of a deployed service. */
+/**
+ * Turns bind mounts of small read-only project files into configs. A file that is not world-readable stays a bind mount, because the
+ * API shows the content of configs. So does a file that the deployed service already bind-mounts.
+ */
 function withConfigs(
   service: ComposeService,
   deployed: ApiService | undefined,

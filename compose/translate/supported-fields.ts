@@ -28,6 +28,7 @@ export function supportedFields(value: unknown, place: string, note: Note, path 
   if (Array.isArray(value)) return value.map((one) => supportedFields(one, place, note, path));
   if (!isRecord(value)) return value;
   const entries = Object.entries(value).filter(([name]) => !name.startsWith('x-'));
+  // The keys of this section are user-chosen names, such as those of services, so all of them are kept.
   if (hasNames(place))
     return Object.fromEntries(
       entries.map(([name, one]) => [
@@ -36,11 +37,14 @@ export function supportedFields(value: unknown, place: string, note: Note, path 
       ]),
     );
   const known = fieldsOf(place);
+  // A section that the table lacks is passed on whole.
   if (known === undefined) return value;
   const supported: Record<string, unknown> = {};
   for (const [name, one] of entries) {
     if (one === null) continue;
     const field = known.get(name) ?? { instead: 'ignored; unknown to this version of natswarm' };
+    // `deployed` marks a field that `docker stack deploy` applies, and an object explains one that is ignored. Any other field is
+    // handled elsewhere, so it is dropped without a note.
     if (field === 'deployed')
       supported[name] = supportedFields(one, childPath(place, name), note, childPath(path, name));
     else if (typeof field === 'object') note(childPath(path, name), field.instead, field.kind);

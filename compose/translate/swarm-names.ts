@@ -7,6 +7,7 @@ import { withoutEmptyFields, mapped } from './supported-fields.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 
+/** Replaces the dots in a name by hyphens, and removes trailing hyphens and underscores. */
 export const swarmName = (name: string): string =>
   name.replaceAll('.', '-').replace(/(?<![_-])[_-]+$/, '');
 
@@ -17,6 +18,7 @@ const namingLabels: readonly string[] = [startLabel, jobBeforeLabel, volumeLabel
 export function withSwarmNames(project: ComposeProject, stack: string): ComposeProject {
   const { services = {}, networks = {} } = project;
   const nameOf = (key: string): string => `${stack}_${swarmName(key)}`;
+  // A network that is external or has an explicit `name` is not named after its key, so it is not renamed.
   const hasOwnName = (key: string): boolean => {
     const { external, name = `${project.name}_${key}` } = networks[key] ?? {};
     return external === true || name !== `${project.name}_${key}`;

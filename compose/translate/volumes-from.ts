@@ -52,11 +52,13 @@ export function sourcesOf(
   return all.filter((one, i) => !all.slice(i + 1).some((later) => later.name === one.name));
 }
 
+/** Reports whether a service's anonymous volumes are removed with its tasks. That is the default under the volume policy `any`. */
 const discardsAnonymous = ({ deploy: { labels = {} } = {} }: ComposeService = {}): boolean =>
   labels[volumeLabels.anonymous] === undefined
     ? labels[volumeLabels.policy] === 'any'
     : labels[volumeLabels.anonymous] !== 'keep';
 
+/** Returns a service's own mounts, and the named volumes and bind mounts that it inherits. Its own win at the same path. */
 function mountsOf(name: string, services: ComposeServices): NonNullable<ComposeService['volumes']> {
   const { volumes: own = [], tmpfs = [] } = services[name] ?? {};
   // oxlint-disable-next-line regex/linear-time -- the CLI reads a path from its own user's Compose file
@@ -77,6 +79,7 @@ function mountsOf(name: string, services: ComposeServices): NonNullable<ComposeS
   ];
 }
 
+/** Applies `volumes_from` to all services: copies the mounts, and labels both the services that use and those that share volumes. */
 export function withVolumesFrom(project: ComposeProject, sharing: Sharing): ComposeProject {
   const { services = {} } = project;
   const { stack, warn } = sharing;

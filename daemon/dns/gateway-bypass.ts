@@ -27,6 +27,7 @@ export class GatewayBypass {
     this.#report = report;
   }
 
+  /** Installs the rules in each container that uses the gateway for DNS when it starts, until the scope aborts. */
   follow(scope: AbortSignal): Promise<void> {
     const starts = { type: ['container'], event: ['start'], label: [dnsGatewayLabel] };
     const refresh = (): void => background(this.#rounds.next(), this.#report, 'dns_bypass_not_set');

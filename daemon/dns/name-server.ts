@@ -18,6 +18,7 @@ import type { ThreadCall, ThreadData, ThreadMessage } from './thread.ts';
  */
 export class NameServer implements DnsListener {
   readonly dirs: Required<ResolvDirs>;
+  /** The DNS sockets that systemd holds open across restarts of the daemon. Undefined without socket activation. */
   readonly #held: HeldSockets | undefined;
   readonly #report: Report;
   /** Absent until the node has a network. */

@@ -14,7 +14,9 @@ import type { ResolvDirs } from '../../netplane/dns/resolv-files.ts';
 import { DnsResponder, type HeldSockets } from '../../netplane/dns/responder.ts';
 
 export interface ThreadData extends Required<ResolvDirs> {
+  /** The DNS sockets that systemd holds open across restarts of the daemon, if any. */
   readonly held: HeldSockets | undefined;
+  /** The network tables that the previous daemon saved. Names are resolved from them until updates arrive. */
   readonly tables: readonly TableChange[];
 }
 

@@ -53,6 +53,7 @@ export function sendAlert(to: Destination, message: Envelope): Promise<Delivery>
     if (name === 'TimeoutError') return { error: `no response within ${limitMs / 1_000} s` };
     const refused = refusalsIn(to, rejectedErrors);
     if (refused.length > 0) return { error: refusalText(refused), refused };
+    // The error's wording depends on the kind of server: SMTP with a login (`mail`), SMTP without one (`relay`), or HTTP.
     const mail = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
     const server = to.type === 'smtp' ? mail : 'http';
     return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, server) };
@@ -76,6 +77,7 @@ function contentFor({ type }: Destination, message: Envelope, url: URL): object 
     url.searchParams.set('wait', 'true');
     return discordBody(message);
   }
+  // ntfy expects the topic, which is the URL's last path segment, in the JSON body instead of the URL.
   const { pathname } = url;
   url.pathname = pathname.replace(/(?<![^/])[^/]*$/, '');
   return ntfyBody(message, pathname.slice(url.pathname.length));
@@ -108,6 +110,7 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
   const login = loginOf(url);
   const basic = login && `Basic ${Buffer.from(`${login.user}:${login.pass}`).toString('base64')}`;
   const authorization = to.token ? `Bearer ${to.token}` : basic;
+  // fetch rejects a URL with credentials, so they are sent in the header.
   Object.assign(url, { username: '', password: '' });
   const body = to.type === 'heartbeat' ? undefined : JSON.stringify(contentFor(to, message, url));
   const headers = {
@@ -125,6 +128,7 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
   if (response.ok) return compact({ error: errorInBody(await readBodyStart(response)) });
   await response.body?.cancel();
   const after = response.headers.get('retry-after') ?? '';
+  // Retry-After is either a number of seconds or a date.
   const retryAfterMs = Number(after) * 1_000 || Date.parse(after) - Date.now() || 0;
   return { error: `it has responded with HTTP status ${response.status}`, retryAfterMs };
 }
@@ -147,7 +151,7 @@ function refusalsIn(
 async function mail(destination: Destination, message: Envelope): Promise<Delivery> {
   const { from, to } = destination;
   const recipients = to.filter((one) => message.recipients?.includes(recipientId(one)) ?? true);
-  // the deferred recipients were removed from the secret
+  // A retry is only for the recipients that the server deferred. They may have been removed from the destination since.
   if (recipients.length === 0) return {};
   const url = new URL(destination.url);
   const [secure, auth] = [url.protocol === 'smtps:', loginOf(url)];

@@ -27,13 +27,16 @@ export async function openAccess(
 ): Promise<BusAccess> {
   const { files, users } = wiring;
   const link = await ownLink(wiring, identity, users.auth, 'auth', scope);
+  // Authentication requests that arrive while no manager runs are buffered, because they would otherwise time out.
   let takeEarly = bufferEarlyRequests(link);
   // Bus clients get a separate connection, so that their traffic does not delay the manager's messages.
   const clients = await ownBus(wiring, identity, 'clients', report, scope);
   const relayLink = await ownLink(wiring, identity, users.bus, 'asks', scope);
   const root = rootOf(files, scope);
+  // Resolves when the event archive of the last `serve` is closed.
   let archived = Promise.resolve();
   const serve = (manager: RunningManager): Unsubscribe => {
+    // Records the key with which a node has authenticated, if the state knows none: an earlier version did not store them.
     const noteKey = provedKeys(manager);
     const endRelay = relayActorRequests(
       relayLink,
@@ -50,10 +53,12 @@ export async function openAccess(
         const node = manager.view().node(nodeId);
         return node === undefined || (role === 'manager' && node.role !== 'manager');
       },
+      // A node or client is barred for a while after it has sent too much.
       isBarred: (id) => {
         const member = manager.view().node(id) ?? clientOf(manager.view(), id);
         return member !== undefined && isBarred(member, Date.now());
       },
+      // While there is a leader, the state counts as up to date, so a client that it lacks was removed.
       isCurrent: () => manager.leaderId() !== '',
       now: Date.now,
       ofClient: (clientId) => {
@@ -88,7 +93,10 @@ function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
   return () => pem;
 }
 
-/** Returns the roots of both the state and the file. Either may lag: the file awaits a message, and a new manager's state the log. */
+/**
+ * Returns the trusted root certificates of both the cluster state and the node's file. Either may be outdated: the file until the node
+ * is sent the new roots, and a new manager's state until it has caught up with the log.
+ */
 function rootsOf(view: View, fromFile: string): string {
   const cluster = view.cluster();
   const fromState = cluster === undefined ? fromFile : trustedRootsPem(cluster);

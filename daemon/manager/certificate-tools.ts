@@ -46,6 +46,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
     tokenMatches,
     request: (pem) => {
       const publicKey = keyOf(pem);
+      // The pin is the hash of the public key. A new node's ID is derived from it.
       const { key, pin } = nodeKeyOf(publicKey);
       return { key, pin, nodeId: idFromBytes(Buffer.from(pin, 'hex')), pem, publicKey };
     },
@@ -57,6 +58,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
       const { nodeId, role } = verified;
       return { nodeId, role, ...nodeKeyOf(verified.certificate.x509.publicKey) };
     },
+    // Returns the one of a rejoining node's known keys that has signed the proof, if any.
     provedBy: (claim, proof, keys) => {
       const provenKey = keys
         .map((key) => Buffer.from(key, 'base64'))
@@ -67,6 +69,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
     },
     sign: async (cluster, nodeId, role, { pem, publicKey }) => {
       const signing = signingOf(cluster, caTools(now).normalize);
+      // The swarm signs with its own CA key if it has one, and otherwise asks an external CA.
       if (signing.by === 'key') {
         const validityMs = certificateLifeMs(cluster);
         const authority = authorityOf(cluster, signing.material);

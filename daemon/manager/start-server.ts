@@ -15,6 +15,7 @@ import type { Config } from '../config.ts';
 import { serverLog } from '../log.ts';
 import { listenHost, type ManagerWiring, tlsOf } from '../wiring.ts';
 
+// The advice that is logged for a damaged store: with other managers, and for a single manager.
 const healingToDo = 'check this disk; damaged data is dropped and copied from the other managers';
 const aloneToDo =
   'check this disk; if the log cannot be opened, continue from the journal: docker swarm init --force-new-cluster';

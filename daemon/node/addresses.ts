@@ -35,6 +35,7 @@ function interfaceAddress(name: string, interfaces: Interfaces): string | undefi
   throw invalid(`interface ${name} has no usable IPv4 or IPv6 address`);
 }
 
+/** Reports whether an address is neither link-local nor multicast, nor IPv4's unspecified or broadcast address. */
 const isGlobal = (ip: string): boolean =>
   isIPv4(ip)
     ? !/^(0\.0\.0\.0$|22[4-9]\.|23\d\.|255\.255\.255\.255$|169\.254\.)/.test(ip)

@@ -27,8 +27,10 @@ export const certificateFiles = (
     return { key, request: createRequest(privateKeyFromPem(key)) };
   },
   isPending: ({ key }) => files.pendingKey() === key,
+  // Stores the certificate that a manager has issued for the pending key.
   take: ({ key }, { certificate, roots }) =>
     files.writeCertificates({ node: certificate, key, root: roots }),
+  // Replaces an expired certificate by one that this manager signs itself. Returns whether that was possible.
   takeOwn() {
     const issued = own();
     if (issued !== undefined) files.writeCertificates(issued);

@@ -14,7 +14,10 @@ import { startsIn } from './start-files.ts';
 /** How far the new log skips ahead, because the other managers may have reached generations and records that this one does not know. */
 const gap = { generations: 1_000, records: 1_000_000 } as const;
 
-/** Begins a generation with this manager only, from its journal. Throws a Fault if it has no state. */
+/**
+ * Starts a new state log for `--force-new-cluster`, with this node as the only manager, from the state in its journal. Returns the
+ * node's new identity. Throws a Fault if it has no state.
+ */
 export async function forceGeneration(
   files: NodeFiles,
   identity: NodeIdentity,
@@ -29,8 +32,10 @@ export async function forceGeneration(
   const checkpoint = { ...known, seq: known.seq + gap.records };
   const generation = identity.generation + gap.generations;
   await beginGeneration(files, generation, checkpoint);
+  // A hold keeps a manager's server from starting, for example after its disk was rolled back. The forced cluster lifts it.
   await startsIn(files).setHold(undefined);
   const { joining: _, ...rest } = identity;
+  // `alone` runs nats-server unclustered. `founding` makes the manager create the new log, which continues after that record.
   return { ...rest, generation, form: 'alone', founding: { after: checkpoint.seq } };
 }
 
@@ -38,6 +43,7 @@ export async function forceGeneration(
 async function knownState(files: NodeFiles, identity: NodeIdentity): Promise<Replica | undefined> {
   const { generation, nodeId } = identity;
   const archivedStates = archivedStateNames(files).toReversed();
+  // `undefined` selects the current journal. The name of an archived one begins with its generation.
   for (const dir of [undefined, ...archivedStates]) {
     if (dir !== undefined && !dir.startsWith(`${generation}-`)) continue;
     const journal = journalOf(files, generation, dir);

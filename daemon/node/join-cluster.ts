@@ -156,6 +156,7 @@ function grantFrom(response: unknown): Issued {
       `the manager sent a certificate that is refused: ${verified.reason}`,
     );
   const { nodeId, role } = verified;
+  // The certificate must be a node's rather than a bus client's, and must agree with the response's own fields.
   const isNode = role !== 'client' && role === fields['role'] && nodeId === fields['nodeId'];
   if (!isNode || !isManagerList(managers))
     throw daemonFault('Unknown', 'the manager sent a malformed response');

@@ -74,10 +74,11 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   readonly #onPeers = new Set<() => void>();
   /** The unlock key that encrypts the keys on the disk, as far as this process knows; undefined: none. */
   #unlockKey: Buffer | undefined;
+  /** The version of the cluster object from which the current autolock setting came. */
   #lockVersion = 0;
   /** Locking was requested, and no keys have been written since. */
   #isLockNew = false;
-  /** The keys, while they could not be written in the form of the newest lock. */
+  /** The manager's keys, if rewriting them after an autolock change has failed. The next call of `lock` retries. */
   #unwritten: ManagerKeys | undefined;
   readonly tunnelKeys: TunnelKeyFile;
 
@@ -198,7 +199,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   }
 
   writeIdentity(identity: NodeIdentity): void {
-    // a new node publishes no ports yet, unlike one of an earlier version (wire-netplane.ts)
+    // A new node gets an empty list of published ports, because a missing file marks a node that was upgraded from an earlier version.
     if (!existsSync(this.path('node.json'))) this.#write('ports.json', []);
     this.#write('node.json', identity);
   }
@@ -263,6 +264,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#placeCertificates(stored);
     for (const listener of this.#onCertificates) listener();
   }
+  /** Stores what a manager has granted to this joining node: its certificate, the trusted roots and the managers' addresses. */
   enter({ grant, key }: Joined): void {
     this.prepare();
     this.writeCertificates({ node: grant.certificate, key, root: grant.roots });
@@ -300,6 +302,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     writeFileAtomic.sync(file, this.#storedKey(key, dataKey), { mode: 0o600 });
     return key;
   }
+  /** Encrypts ("seals") or decrypts the private keys on disk, so that they match the current autolock setting. */
   #sealPrivateKeys(): void {
     for (const file of [this.certificates.key(), this.certificates.pendingKey()]) {
       if (!existsSync(file)) continue;
@@ -319,7 +322,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     rmSync(this.path('renewal.json'), { force: true });
   }
 
-  /** The highest term that this node's agent has obeyed; it ignores older ones. */
+  /** Stores the newest leader term, a log generation and an election epoch, that the agent has obeyed. It ignores older leaders. */
   readonly terms = {
     load: (): LeaderTerm =>
       this.#term ?? this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
@@ -365,6 +368,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#unwritten = undefined;
     writeFileAtomic.sync(this.certificates.key(), key, { mode: 0o600 });
     rmSync(this.certificates.pendingKey(), { force: true });
+    // The history of this server's starts, which detects a rolled-back disk, is the only manager file that outlives a demotion.
     const starts = this.#formerStarts();
     for (const name of managerFiles)
       if (name !== startsFile || starts === undefined)

@@ -49,6 +49,7 @@ export async function ownAddresses(
       interfaces,
       wanted === '' ? await engineSubnets() : [],
     );
+  // The address or interface that the user chose, or '' if it was detected. `movedAddresses` resolves it again if the address is lost.
   const named = listened === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
   const dataAddr = resolveDataPath(requested.dataPathAddr, interfaces);
   // The default, 0.0.0.0, excludes IPv6. A node that advertises an IPv6 address listens on `::` instead.
@@ -94,6 +95,7 @@ export async function movedAddresses(
 ): Promise<OwnAddresses | undefined> {
   const { advertiseHost, advertisePort, advertisesOwn, dataAddr, listenAddr } = before;
   const { advertiseNamed: named = '', advertisedBefore: earlier = [] } = before;
+  // An address that never was this machine's, such as a forwarded one, cannot disappear from it.
   if (advertisesOwn !== true) return undefined;
   const returnedIndex = earlier.findIndex((host) => isLocal(host, interfaces));
   const hasReturned = returnedIndex !== -1;
@@ -127,6 +129,7 @@ export async function movedAddresses(
     advertisePort,
     advertisesOwn,
     ...(named !== '' && { advertiseNamed: named }),
+    // The list has the oldest address first. Returning to one forgets it and all later ones.
     advertisedBefore: hasReturned
       ? earlier.slice(0, returnedIndex)
       : [...earlier, advertiseHost].slice(-previousAddressesMax),

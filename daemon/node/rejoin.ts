@@ -30,6 +30,7 @@ export async function rejoin(
     files.writeManagers(grant.managers);
   } catch (error) {
     if (!(error instanceof Fault)) throw error;
+    // The user ran `docker swarm join` on a member, so the message begins with Docker's "already part of a swarm" error.
     const reason = `${dockerTexts.inSwarm} The cluster rejected its request to rejoin: ${error.message}`;
     throw new Fault(error.code, reason, error.origin);
   }

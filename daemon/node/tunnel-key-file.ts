@@ -17,6 +17,7 @@ interface Owner {
   locks(): boolean;
 }
 
+/** A base64-encoded WireGuard key. `used` is the current one, and `next` its successor during a renewal. */
 const key = v.pipe(v.string(), v.regex(/^[A-Za-z0-9+/]{43}=$/));
 const keysSchema = v.object({ used: key, next: v.exactOptional(key), renewAt: v.number() });
 const clearSchema = v.object({ nodeId: v.string(), keys: keysSchema });

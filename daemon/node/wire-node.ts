@@ -63,6 +63,7 @@ export function nodePorts(wiring: NodeWiring): NodePorts {
         return view && ownCertificate(view, identity, files.certificate('key'));
       }),
     renew: (addr, request, scope) => renewThrough(addr, tlsOf(files), request, scope),
+    // Only a manager with autolock warns about an unsuitable run directory. '' means no warning.
     hostWarning: () => (files.locks() ? (runDirProblem(config.runDir) ?? '') : ''),
     // Rethrow it as an uncaught error, so that the daemon logs it and exits. Its service manager then restarts it.
     fail: (error) => {

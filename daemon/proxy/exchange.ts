@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 
+/** The bytes that open an HTTP/2 connection: the client preface and an empty SETTINGS frame. */
 export const http2Preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 
 /** Returns the headers that Traefik adds to each request, which applications rely on. `from` is the proxy's address. */

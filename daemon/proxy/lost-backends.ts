@@ -9,6 +9,7 @@ const timeoutMs = { kernel: 8_000, application: 8_000 } as const;
 
 /** Returns the `ADDRESS:PORT` of the peers that a proxy has connected to. */
 export async function peersIn(namespace: string): Promise<ReadonlySet<string>> {
+  // Connections on local port 80 or 443 come from clients. The others lead to backends.
   const filter = ['state', 'established', '( sport != :80 and sport != :443 )'];
   const listing = await runIn(namespace, ['ss', '-Hnt4', ...filter]);
   return new Set(listing.match(/(?<![\d.])[\d.]+:\d+(?= *$)/gm));

@@ -28,11 +28,13 @@ export class TraefikHost implements ProxyHost {
   readonly #engineSocket: string;
   /** The configuration's version. It starts at the current time, so that it keeps rising across restarts of the daemon. */
   #version = Date.now();
-  /** The tasks that are backends, and former ones that may still have connections. Probing a virtual IP would count as traffic. */
+  /** The `ADDRESS:PORT` of each task that is a backend. Virtual IPs are left out, because probing one would count as traffic. */
   #backends: ReadonlySet<string> = new Set();
+  /** The tasks that are no longer backends, but to which the proxy may still have connections. */
   #former = new Set<string>();
-  /** The backends that connection attempts should wait for. `#held` has those that are applied in each proxy task. */
+  /** The backends that are not ready yet. Hold rules in the proxy's network make connections to them wait instead of being refused. */
   #awaited: readonly string[] = [];
+  /** The backends for which hold rules are installed, by the ID of the proxy task. */
   readonly #held = new Map<string, readonly string[]>();
   /** The URLs of the backends whose protocol was verified. */
   readonly #verifiedUrls = new Set<string>();
@@ -69,6 +71,7 @@ export class TraefikHost implements ProxyHost {
     }
   }
 
+  /** Updates a proxy task's hold rules if the awaited backends have changed. */
   async #hold(taskId: string): Promise<void> {
     const awaited = this.#awaited;
     if (sameData(awaited, this.#held.get(taskId))) return;
@@ -78,6 +81,7 @@ export class TraefikHost implements ProxyHost {
     this.#held.set(taskId, awaited);
   }
 
+  /** Starts the ACME challenge responder on the gateway address, or restarts it if that address or the ACME account has changed. */
   async listen({ gateway, thumbprint }: ProxyConfig): Promise<void> {
     const key = `${gateway} ${thumbprint}`;
     if (this.#responder?.key !== key) {
@@ -87,6 +91,7 @@ export class TraefikHost implements ProxyHost {
     }
     await this.#responder.ready.catch((error: NodeJS.ErrnoException) => {
       this.close();
+      // This machine does not have the gateway address at present. The next call tries again.
       if (error.code !== 'EADDRNOTAVAIL') throw error;
     });
   }
@@ -105,6 +110,7 @@ export class TraefikHost implements ProxyHost {
     );
   }
 
+  /** Closes a proxy task's connections to backends whose hosts no longer respond, and resolves with those backends. */
   async cutLost(taskId: string, scope: AbortSignal): Promise<readonly string[]> {
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];

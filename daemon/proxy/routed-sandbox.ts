@@ -27,6 +27,7 @@ export class RoutedSandbox implements RoutedTask {
   readonly #namespace: TaskNamespace;
   #rules = rulesText([]);
   #samples = 0;
+  /** The ports that accepted a trial connection although the kernel lists no listener for them. */
   #unlisted: readonly TcpListener[] = [];
 
   constructor(engineSocket: string, task: Task) {
@@ -47,9 +48,10 @@ export class RoutedSandbox implements RoutedTask {
     await this.#namespace.inside(({ namespace }) => closeIn(namespace, connections));
   }
 
+  /** Takes one sample: updates the forwarding rules, and returns the ports that the proxy can and cannot reach. */
   async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
     const { serviceLabels: labels } = this.#task;
-    // on a kernel without these rules, a WebSocket is closed as late as an event stream
+    // Installs the rules that mark WebSocket connections. If the kernel refuses them, a WebSocket is treated like an event stream.
     if (this.#samples === 0) await noteUpgrades(namespace).catch(() => undefined);
     const listed = (await listenersOf(namespace)).flatMap(({ key, address }) =>
       key.startsWith('tcp/') ? { address, port: Number(key.slice(4)) } : [],
@@ -62,6 +64,7 @@ export class RoutedSandbox implements RoutedTask {
       await runIn(namespace, ['nft', '-f', '-'], rulesText(forwards));
       this.#rules = rulesText(forwards);
     }
+    // A new task first gets time to start listening. One whose ports were reported before is tried at once.
     const isTrial = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
     if (this.#samples++ % trial.everySamples === 0 && isTrial)
       this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));
@@ -70,6 +73,7 @@ export class RoutedSandbox implements RoutedTask {
     return { open: reach.open, unreachable: reach.unreachable, exposed: named };
   }
 
+  /** Connects to the first few of these ports, and returns a listener for each one that accepts. */
   async #accepting(ports: readonly number[]): Promise<readonly TcpListener[]> {
     const tries = ports.slice(0, trial.portsMax).map(async (port) => {
       const signal = timeoutSignal(trial.limitMs);

@@ -2,12 +2,14 @@
 import type { Connection } from '../../domain/proxy/streams.ts';
 import { runIn } from './run-in.ts';
 
+/** The start of a "101 Switching Protocols" response, as a hexadecimal literal for nftables. */
 const switching = `0x${Buffer.from('HTTP/1.1 101').toString('hex')}`;
 const peerKey = 'ip daddr . tcp dport . tcp sport';
 
 /**
- * Notes the connections on which the task has switched protocols. A new connection may have the ports of an earlier one. The
- * payload follows a TCP header with or without timestamps; `@ih` would need Linux 5.16.
+ * The nftables rules that record the connections on which the task has switched protocols, such as WebSockets, in the set `peers`.
+ * An entry is deleted when a connection opens or closes, because a new connection may reuse the ports of an earlier one.
+ * The payload follows a TCP header of 8 words (with timestamps) or 5 words. `@ih` would find it directly, but needs Linux 5.16.
  */
 const upgradeRules = `
 table ip upgrades {
@@ -29,6 +31,7 @@ export async function noteUpgrades(namespace: string): Promise<void> {
 
 /** A closed connection counts while the proxy has not received all of its data. */
 const openStates = ['established', 'syn-recv', 'fin-wait-1'].flatMap((one) => ['state', one]);
+/** Captures from a line of `ss`: the send queue, the local port, the peer's address and port, and the TCP details. */
 const socketLine = /^\S+ +\d+ +(\d+) +\S+:(\d+) +(?:\[::ffff:)?([\d.]+)\]?:(\d+)\b(.*)$/gm;
 
 /** Parses the output of `ss --info --oneline`, which omits values of 0. `upgrades` is nft's listing of the upgraded connections. */
@@ -59,7 +62,7 @@ export async function connectionsFrom(
   const listing = await runIn(namespace, ['ss', '-HntiO', ...openStates, filter]);
   if (listing === '') return [];
   const set = ['nft', '--numeric', 'list', 'set', 'ip', 'upgrades', 'peers'];
-  // without the set, a WebSocket is closed as late as an event stream
+  // If the kernel has refused the rules, there is no set, and a WebSocket is treated like an event stream.
   return connectionsIn(listing, await runIn(namespace, set).catch(() => ''));
 }
 

@@ -2,7 +2,7 @@
 
 import type { Changes, LoadRow, Whole } from './protocol.ts';
 
-/** Columns of the same length; an unused cell has the service -1. */
+/** The task slots ("cells"), stored as one array per field and indexed by the cell's number. An unused cell has the service -1. */
 export type Cells = Whole['cells'];
 
 export interface Load {
@@ -16,6 +16,7 @@ export interface State extends Omit<Whole, 'kind' | 'load'> {
   readonly load: ReadonlyMap<number, Load>;
 }
 
+/** Builds the state from a `whole` line, which is a full snapshot. Later `changes` lines carry only the differences. */
 export function fromWhole(whole: Whole): State {
   const { kind: _, load, ...rest } = whole;
   return { ...rest, load: withLoad(new Map(), load) };
@@ -42,6 +43,7 @@ export const withChanges = (state: State, changes: Changes): State => ({
   load: changes.load ? withLoad(state.load, changes.load) : state.load,
 });
 
+/** Applies `[number, row]` changes. A removed row becomes null, because a row's index is the number by which cells refer to it. */
 function withRows<Row>(
   rows: readonly (Row | null)[],
   changes: readonly (readonly [number, Row?])[] = [],
@@ -55,6 +57,7 @@ function withRows<Row>(
   return next;
 }
 
+/** Applies changes to a copy of the cells. A change that has only the cell's number marks it as unused. */
 function withCells(cells: Cells, changes: Changes['cells'] = []): Cells {
   if (changes.length === 0) return cells;
   const next = {

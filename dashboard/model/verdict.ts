@@ -15,8 +15,10 @@ export type Connection =
   | { readonly kind: 'refused'; readonly message: string }
   | { readonly kind: 'status'; readonly status: Status };
 
+/** A status symbol: a task's state, or `well` for a swarm without problems. During an update, `next` is new and `last` is old. */
 export type Sign = 'runs' | 'next' | 'last' | 'starts' | 'waits' | 'failed' | 'lost' | 'well';
 
+/** The header's content. `more` is the text after the title. The tone `past` marks a view of an earlier time. */
 export interface Verdict {
   readonly tone: 'calm' | 'wrong' | 'past';
   readonly sign: Sign;
@@ -86,6 +88,7 @@ const wrong = (title: string, more: string): Verdict => ({
   more,
 });
 
+/** Returns the header for a connection problem, or undefined if there is none, so that the swarm's state decides. */
 function ofConnection(connection: Connection): Verdict | undefined {
   switch (connection.kind) {
     case 'connecting':
@@ -123,6 +126,7 @@ function ofStatus({ state, message }: Status): Verdict {
 export const tabTitle = ({ tone, title }: Verdict, name: string | undefined): string =>
   `${tone === 'wrong' ? '✕' : '■'} ${title}${name === undefined ? '' : `, ${name}`}`;
 
+/** The symbol of each task state, indexed by its `cellState` value. */
 export const signOf: readonly Sign[] = Object.entries(cellState)
   .toSorted(([, a], [, b]) => a - b)
   .map(([name]) => name as Sign);

@@ -79,6 +79,7 @@ export function releaseNote(
   const { Failure, Restores, Images, RestartLoop } = release;
   const names = listed(Failure?.Services.map(({ Name }) => Name) ?? []);
   const loop = RestartLoop && `${RestartLoop.Service} entered a restart loop`;
+  // An excused failure did not roll the release back.
   if (Failure?.Excused) return `changes kept; ${loop ?? `${names} already lacked replicas`}`;
   if (loop) return loop;
   const cause = Failure?.Services[0]?.Text;
@@ -87,6 +88,10 @@ export function releaseNote(
   return listed([...new Set(Object.values(Images).map((image) => image.replace(/@.*/, '')))]);
 }
 
+/**
+ * Returns a task's caption on the map: its image tag, or its state if it is starting, failed or lost.
+ * @param from the image before the current update, which a task in the state `last` still runs
+ */
 export function versionWords(state: number, tag: string, from: string | undefined): string {
   if (state === cellState.starts) return `starting ${tag}`;
   if (state === cellState.failed) return 'failed';

@@ -11,6 +11,7 @@ import type { Action } from '../model/protocol.ts';
 export interface Step {
   readonly path: string;
   readonly body: object;
+  /** The manager command, such as `service.update`, that the preview simulates with `commandBody`. */
   readonly command: string;
   readonly commandBody: object;
   /** The equivalent docker command. */
@@ -88,6 +89,7 @@ export function serviceStep(
   const { body, words } = serviceChange(Spec, action);
   const version = Version.Index;
   const rollback = action.do === 'rollback' ? 'previous' : '';
+  // The daemon treats the update like `docker service scale`, which may set the current replica count again.
   const byScaleCommand = action.do === 'scale';
   const options = `${rollback && `&rollback=${rollback}`}${byScaleCommand ? '&natswarm-scale=1' : ''}`;
   return {

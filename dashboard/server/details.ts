@@ -99,6 +99,7 @@ function rollbackOf(spec: DockerService['Spec'], previous: DockerService['Spec']
   // a rollback keeps the size that autoscaling has reached
   const isAutoscaled = scaleLabels.some((name) => previous.Labels?.[name] !== undefined);
   const isResized = replicas !== spec.Mode.Replicated?.Replicas && !isAutoscaled;
+  // The image and the replica count are reported with their values, so their fields are not listed again.
   const named = ['Image', 'LocalImages', ...(replicas === undefined ? [] : ['Mode'])];
   return {
     ...(shortImageName(from) !== shortImageName(to) && { image: to }),
@@ -113,6 +114,7 @@ function taskList(
   nameOf: (serviceId: string) => string,
   texts: Texts,
 ): Pick<ServiceDetails, 'tasks' | 'hasMoreTasks'> {
+  // The sort key is the slot, padded so that it sorts as text, or the node for a task of a global service.
   const placeOf = ({ Slot = 0, NodeID = '' }: DockerTask): string =>
     Slot > 0 ? String(Slot).padStart(9, '0') : NodeID;
   const sorted = tasks.toSorted(
@@ -144,6 +146,10 @@ export function taskRow(task: DockerTask, service: string, { hasLogs }: Texts): 
   };
 }
 
+/**
+ * Returns the details of a node.
+ * @param tree the node's supervision tree, whose restarting actors are shown as failing. It is unavailable if the node is down.
+ */
 export function nodeDetails(
   node: DockerNode,
   tasks: readonly DockerTask[],

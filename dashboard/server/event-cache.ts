@@ -21,6 +21,7 @@ export interface Newest {
 interface Known extends Newest {
   /** The requested time, ms. */
   readonly since: number;
+  /** The position in the event history at which the next request to the daemon continues. */
   readonly next: RecordPlace | undefined;
   readonly readAt: number;
 }
@@ -45,6 +46,7 @@ export class EventCache {
   async newest(since: number, only: string): Promise<Newest> {
     const last = this.#known.get(only);
     const next = this.#update(last, since, only);
+    // Deleting and setting again moves the entry to the end, so the first key is always the least recently used.
     this.#known.delete(only);
     // only this caller receives a failure; the next one starts from the last result
     this.#known.set(
@@ -63,6 +65,7 @@ export class EventCache {
     only: string,
   ): Promise<Known> {
     const last = await before;
+    // A cached result can be extended only if it reaches back at least as far as this request.
     const isUseful = last !== undefined && last.since <= since;
     if (isUseful && this.#now() - last.readAt < freshMs) return last;
     const from = isUseful ? last : { since, events: [], next: undefined, hasGap: false };

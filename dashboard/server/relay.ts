@@ -14,6 +14,7 @@ export interface RelayPorts {
   readonly log: Report;
 }
 
+/** A browser tab that has the dashboard open. */
 export interface Page {
   readonly write: (lines: string) => void;
 }
@@ -30,6 +31,7 @@ export class Relay {
   #state: State | undefined;
   /** When the last line arrived, ms by the monotonic clock. */
   #receivedAt = 0;
+  /** The latest change lines, from which a page that reconnects catches up. */
   #recent: RecentLines | undefined;
   /** Set while there is no connection. */
   #status: Status | undefined;
@@ -107,6 +109,7 @@ export class Relay {
     }
   }
 
+  /** Applies one line from the daemon, a full snapshot (`whole`) or changes, to the state, and forwards it to all pages. */
   #take(received: string): void {
     const all = JSON.parse(received) as Whole | Changes;
     const line = this.#ports.hasLogs ? all : withoutErrors(all);

@@ -35,6 +35,7 @@ export async function previewRollback(call: Call, { stack }: StackAction): Promi
   };
 }
 
+/** Rolls a stack back, without waiting for its tasks. Throws an `HttpError` if the plan has changed since the preview. */
 export async function rollBack(call: Call, action: StackAction): Promise<void> {
   // The images are checked by the rollback itself.
   const plan = await call('release.rollback', {
@@ -43,7 +44,7 @@ export async function rollBack(call: Call, action: StackAction): Promise<void> {
     ignoreImages: true,
   });
   assertPreviewed(action, versionOf(plan));
-  // With a number, a rollback that has nothing to undo would reset the scale.
+  // The previewed release is named only if there are changes: naming one when there is nothing to undo would reset the replica counts.
   const to = plan.Changes.length > 0 ? plan.Restores : undefined;
   await call('release.rollback', { id: action.stack, to, detach: true });
 }

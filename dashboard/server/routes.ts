@@ -34,6 +34,7 @@ const operationsOf = (daemon: DaemonApi) => callOver((request) => daemon.sendReq
 /** Returns the GET routes, by their paths below `/api/`. */
 export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<string, ReadRoute>> {
   const cache = new EventCache(daemon, () => performance.now());
+  // One task more than the limit is requested, to learn whether the list is truncated.
   const tasksOf = (kind: 'service' | 'node', id: string): Promise<readonly DockerTask[]> =>
     daemon.get(`${filtered('/tasks', { [kind]: [id] })}&natswarm-limit=${tasksMax + 1}`);
   return {
@@ -101,6 +102,7 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
 
 type Write = (body: Readonly<Record<string, unknown>>) => Promise<object>;
 
+/** Returns the POST routes: `preview` predicts an action's effect, and `actions` carries it out, which requires `--write`. */
 export function writeRoutes(
   daemon: DaemonApi,
   { mayWrite }: { readonly mayWrite: boolean },
@@ -148,6 +150,7 @@ export function writeRoutes(
   };
 }
 
+/** Previews `natswarm rebalance`. It has no single target whose version could be checked, so the version is 0. */
 async function rebalancing(daemon: DaemonApi): Promise<Preview> {
   const [{ Moves, Refused }, nodes] = await Promise.all([
     operationsOf(daemon)('service.rebalance', { dryRun: true }),

@@ -94,6 +94,7 @@ function apiOf({ daemon, mayWrite, hasLogs }: DashboardOptions, relay: Relay): R
   };
   return async (req, res, path) => {
     const query = new URL(req.url ?? '', 'http://dashboard').searchParams;
+    // A path such as `services/abc/logs` becomes the route `services/ID/logs`.
     const [, noun = path, id = '', verb = ''] = /^(\w+)\/(\w{1,64})(\/\w+)?$/.exec(path) ?? [];
     const route = id === '' ? noun : `${noun}/ID${verb}`;
     if (req.method === 'POST') {
@@ -125,6 +126,7 @@ function watch(
   req: IncomingMessage,
   res: ServerResponse,
 ): void {
+  // A page that reconnects names the stream and the index that it last saw. Without `after`, the index is NaN, and it gets everything.
   const stream = query.get('stream') ?? '';
   const index = Number(query.get('after') ?? 'none');
   const lines = new LineStream(req, res);

@@ -11,6 +11,7 @@ export type View =
 
 export interface Address {
   readonly view: View;
+  /** What the map's rows are: nodes, services or networks. */
   readonly by: By;
   /** The shown time, ms; absent: now. */
   readonly at?: number;

@@ -15,6 +15,7 @@ import { WhatToDo } from './states.tsx';
 import { Top } from './top.tsx';
 import { Volume } from './volumes.tsx';
 
+/** Renders the view that the URL names, or advice if the daemon has no swarm state to show. */
 function LeftPane() {
   const { view } = address.value;
   const { value: now } = connection;
@@ -46,6 +47,7 @@ function useKeys(openSearch: () => void): void {
       const isTyping = event.target instanceof Element && event.target.closest('input, dialog');
       if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
       if (event.key === '/') openSearch();
+      // `m` groups the map by the next of node, service and network. Escape returns to the overview, and from there to the present time.
       else if (event.key === 'm') nextBy();
       else if (event.key === 'Escape' && address.value.view.kind !== 'overview')
         go({ view: { kind: 'overview' } });

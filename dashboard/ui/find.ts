@@ -56,6 +56,7 @@ export function taskIdIn(words: string): string | undefined {
   return isLongEnough && /^[\da-z]{1,25}$/.test(last) ? last : undefined;
 }
 
+/** Returns the best matches for the search text. A text that is a past time yields only a jump to that time. */
 export function find(words: string, state: State, fetched: Fetched, now: number): readonly Found[] {
   const at = momentIn(words, now);
   if (at !== undefined)
@@ -136,6 +137,7 @@ function taskLabels(
   const service = state.services[number];
   if (!service) return [];
   const prefixes = [shortName(service), service.name].map((name) => `${name.toLowerCase()}.`);
+  // A task that was fetched by its ID matches any prefix of its ID or of its full name.
   if (task?.service === service.id) {
     const rest = `${task.slot || task.node}.${task.id}`;
     // `docker service logs` prints slot 0 in place of the node
@@ -143,6 +145,7 @@ function taskLabels(
     const names = [task.id, ...prefixes.flatMap((prefix) => ends.map((end) => prefix + end))];
     if (names.some((name) => name.startsWith(wanted))) return [`${shortName(service)}.${rest}`];
   }
+  // Otherwise the text must be exactly `SERVICE.SLOT`, or `SERVICE.NODE` for a global service, whose tasks have slot 0.
   if (!prefixes.some((prefix) => wanted.startsWith(prefix))) return [];
   const { slot, node } = state.cells;
   const cell = cellsOf(state.cells, number).find((each) => {

@@ -8,6 +8,7 @@ import type { Connection } from '../model/verdict.ts';
 
 /** After this long without a line, the connection counts as dead, ms. The server sends more often, even while the daemon is unreachable. */
 export const SILENCE_MS = 25_000;
+/** The pauses before reconnecting, in seconds. The last one is repeated. */
 const PAUSES = [1, 2, 5];
 
 /** The callbacks that receive what the stream reports. */
@@ -73,6 +74,7 @@ export async function follow(
 const pathAfter = (state: State | undefined): string =>
   state ? `watch?after=${state.index}&stream=${encodeURIComponent(state.stream)}` : 'watch';
 
+/** Aborts `silence` after `SILENCE_MS`. Returns a controller that cancels the timer. */
 function watchSilence(silence: AbortController, wait: Timing['wait']): AbortController {
   const timer = new AbortController();
   wait(SILENCE_MS, timer.signal)
@@ -83,6 +85,7 @@ function watchSilence(silence: AbortController, wait: Timing['wait']): AbortCont
   return timer;
 }
 
+/** Passes one line of the stream to the listener, and returns the state after it. */
 function take(line: Line, state: State | undefined, listener: StreamListener): State | undefined {
   if (line.kind === 'access') {
     listener.access(line);

@@ -27,6 +27,7 @@ interface Log {
  * they replace the old ones.
  */
 function useLines(path: string): Log {
+  // The lines are stored with their path, so that those of the previous log are never shown for a new one.
   const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
   useEffect(() => {
     if (got.peek().path !== path) got.value = { lines: [], path };
@@ -95,6 +96,7 @@ function useLastLines(path: string, isGrowing: boolean): Log {
   return got.value.path === path ? got.value : { lines: [] };
 }
 
+/** Renders the last log lines of a service or, given `task`, of that ended task, followed by its exit code or error. */
 export function LastLines(props: {
   readonly service: PageService;
   readonly task: PageTask | undefined;

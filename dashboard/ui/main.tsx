@@ -32,10 +32,12 @@ darkness.addEventListener('change', ({ matches }) => (theme.value = matches));
 effect(() => {
   root.dataset['theme'] = query.get('theme') ?? (theme.value ? 'dark' : 'light');
 });
+// `?wall` in the URL styles the page for a wall display, and `?grey` shows it without colours.
 for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name));
 
 const wait = (ms: number, abort: AbortSignal): Promise<void> => pause(systemClock, ms, abort);
 
+/** How far the manager's clock is ahead of the browser's, ms. The page shows ages by the manager's clock. */
 let offset = 0;
 const listener = {
   state: (state: NonNullable<typeof present.value>, ageMs: number): void => {
@@ -51,6 +53,7 @@ const listener = {
     confirmToken();
   },
   connection: (next: typeof connection.value): void => {
+    // Every line reports `live`. Storing it again would render the page again for nothing.
     if (next.kind !== 'live' || connection.peek().kind !== 'live') connection.value = next;
   },
 };

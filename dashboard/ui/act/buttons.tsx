@@ -43,6 +43,7 @@ export function ServiceActions(props: {
 
 export function NodeActions({ node }: { readonly node: PageNode }) {
   const actions: readonly ChosenAction[] = [
+    // An active node's row has no `availability`.
     ...(node.availability === undefined
       ? []
       : [{ do: 'activate', node, title: 'Activate' } as const]),

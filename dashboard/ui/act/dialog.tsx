@@ -66,6 +66,7 @@ function usePreview(action: Action | undefined, close: () => void) {
         error.value = errorText(reason);
       });
     };
+    // The first preview is requested at once. Later ones wait for a pause in typing.
     const timer = setTimeout(loadPreview, last.peek() ? PAUSE_MS : 0);
     return () => {
       clearTimeout(timer);

@@ -25,6 +25,7 @@ export interface PlacedRow {
   readonly cellHeight: number;
 }
 
+/** The level of detail, highest first: a labelled box per task, one line per row, rows in several columns, or one square per row. */
 export type Level = 'boxes' | 'lines' | 'columns' | 'squares';
 
 export interface Layout {
@@ -34,6 +35,7 @@ export interface Layout {
   readonly names: number;
   /** Width for load and reasons after the names; 0 for none. */
   readonly bars: number;
+  /** The titles of the groups (zones), above their first columns. */
   readonly heads: readonly { readonly text: string; readonly x: number }[];
   /** The area above the nodes that is reserved for tasks without a node. */
   readonly pending?: PlacedRow;
@@ -55,6 +57,7 @@ export const cellAt = (row: PlacedRow, cell: number): Rect => ({
   height: row.cellHeight,
 });
 
+/** Returns the gap between cells of this size. Like all lengths in this file, both are in pixels. */
 const gapOf = (size: number): number => (size > 11 ? 3 : size > 7 ? 2 : size > 2.5 ? 1 : size / 4);
 
 /**
@@ -64,6 +67,7 @@ const gapOf = (size: number): number => (size > 11 ? 3 : size > 7 ? 2 : size > 2
 export function capacityOf(rows: readonly RowSize[]): number {
   const counts = rows.map(({ count }) => count).toSorted((a, b) => a - b);
   const most = counts.at(-1) ?? 0;
+  // The 90th percentile, which a few crowded rows do not affect.
   const usual = counts[Math.floor(counts.length * 0.9)] ?? 0;
   const wanted = Math.max(4, Math.min(most, Math.ceil(usual * 1.5)));
   const step = wanted > 64 ? 16 : wanted > 24 ? 8 : wanted > 12 ? 4 : 2;
@@ -91,6 +95,7 @@ function fill(
   };
 }
 
+/** The geometry of a row's cells: the first one's offset within the row, the distance between them, and their size. */
 interface Size {
   readonly left: number;
   readonly top: number;
@@ -106,6 +111,7 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
   const perLine = Math.max(2, Math.floor(width / 122));
   const lines = rows.map(({ count }) => Math.max(1, Math.ceil(count / perLine)));
   const all = lines.reduce((sum, count) => sum + count, 0);
+  // Tall boxes are tried first, then flat ones.
   for (const tall of [84, 44]) {
     const used = rows.length * (head + 12) + all * tall;
     if (used > height) continue;
@@ -130,6 +136,7 @@ function lines(
   height: number,
   by: By,
 ): Layout | undefined {
+  // The pitch is the vertical distance from one row to the next.
   const pitch = Math.min(27, height / rows.length);
   const bars = by === 'node' && width > 560 ? 190 : 0;
   const names = bars > 0 ? 124 : by === 'node' ? 84 : 116;
@@ -164,7 +171,10 @@ interface Columns {
   readonly score: number;
 }
 
-/** Returns the split into columns and lines that gives the largest cells. */
+/**
+ * Returns the split into columns and lines that gives the largest cells. It tries each number of columns, with and without names.
+ * @param groups the number of rows in each group
+ */
 function bestColumns(
   groups: readonly number[],
   perRow: number,
@@ -176,6 +186,7 @@ function bestColumns(
     let rowsPerColumn = Math.ceil(all / columns);
     const needed = (): number =>
       groups.reduce((sum, count) => sum + Math.ceil(count / rowsPerColumn), 0);
+    // Each group begins a new column, so the columns may have to be longer than an even split.
     while (needed() > columns) rowsPerColumn += 1;
     const count = needed();
     const pitch = height / rowsPerColumn;
@@ -238,6 +249,7 @@ const noRow: RowSize = { count: 0, group: '' };
 
 /** Lays out rows of very different lengths, such as services. Each gets as many lines as it needs. */
 function flow(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
+  // The first combination that fits wins. Names matter most, then large cells, then few columns.
   for (const names of [104, 0])
     for (const size of [16, 14, 12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1.2])
       for (let count = 1; count <= 24; count += 1) {
@@ -250,6 +262,7 @@ function flow(rows: readonly RowSize[], width: number, height: number): Layout |
   return undefined;
 }
 
+/** Fills `count` columns with the rows, from top to bottom. Returns undefined if they do not fit. */
 function flowInto(
   rows: readonly RowSize[],
   at: Record<'width' | 'height' | 'count' | 'names' | 'size' | 'step' | 'perLine', number>,
@@ -324,6 +337,7 @@ export function layoutOf(
 ): Layout {
   if (rows.length === 0 || width < 40 || height < 40)
     return { level: 'lines', rows: [], names: 0, bars: 0, heads: [] };
+  // The height that is reserved for tasks without a node.
   const band = by === 'node' ? (height > 260 ? 24 : 14) : 0;
   const title = 24;
   const few = by === 'node' && rows.length <= 8 ? boxes(rows, width, height - band) : undefined;

@@ -25,6 +25,7 @@ import { reservedOf, rowsOf } from './rows.ts';
 import type { Scene } from './scene.ts';
 
 const size = signal({ width: 0, height: 0 });
+/** The row or cell that the pointer or the keyboard cursor is on. The legend describes it. */
 const place = signal<Place | undefined>(undefined);
 const by = computed(() => address.value.by);
 const rows = computed(() => (shown.value ? rowsOf(shown.value, by.value) : undefined));
@@ -36,7 +37,9 @@ const layout = computed(() => {
   const known = shape.value === undefined ? undefined : rows.peek();
   return known && layoutOf(known.rows, by.value, size.value);
 });
+/** The reserved share of each node's memory. `shown` is the displayed swarm state: the present one, or a past one. */
 const reserved = computed(() => (shown.value ? reservedOf(shown.value) : []));
+/** The index of the node whose details are open. */
 const node = computed(() => {
   const { view } = address.value;
   return view.kind === 'node' && shown.value ? numberOf(shown.value.nodes, view.id) : undefined;
@@ -45,6 +48,7 @@ const node = computed(() => {
 /** The zoom factor, which is larger for wall displays. */
 const zoom = new URLSearchParams(location.search).has('wall') ? 1.25 : 1;
 
+/** Collects everything that the map draws. Returns undefined until there is a state. */
 function sceneOf(cursor: Place | undefined): Scene | undefined {
   const state = shown.value;
   if (!state || !rows.value || !layout.value) return undefined;
@@ -71,6 +75,7 @@ const tabs: readonly (readonly [By, string])[] = [
   ['network', 'By network'],
 ];
 
+/** Switches the map to the next grouping: by node, service or network. */
 export function nextBy(): void {
   const at = tabs.findIndex(([name]) => name === by.value);
   go({ by: tabs[(at + 1) % tabs.length]?.[0] ?? 'node' });
@@ -99,6 +104,7 @@ export function SwarmMap() {
   );
 }
 
+/** The legend's text for each task state, indexed by its `cellState` value. */
 const names = ['running', 'new version', 'old version', 'starting', 'pending', 'failed', 'lost'];
 const counts = computed(() => (shown.value ? countStates(shown.value.cells) : []));
 
@@ -129,6 +135,7 @@ function Legend() {
   );
 }
 
+/** Opens the details of a clicked task's service or, for a click beside the cells, those of the row's node, service or network. */
 function open(at: Place): void {
   const state = shown.value;
   const row = rows.value?.rows[at.row];

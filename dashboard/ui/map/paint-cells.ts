@@ -7,7 +7,7 @@ import { duration, tagOf, versionWords } from '../../model/words.ts';
 import type { Rect } from './layout.ts';
 import type { Ink, Pen } from './pen.ts';
 
-/** Draws a task in any size from one pixel. */
+/** Draws a task in any size from one pixel. During an update, the state `next` runs the new version and `last` the old one. */
 export function paintCell(pen: Pen, at: Rect, state: number, isFocused: boolean): void {
   const { x, y, width, height } = at;
   const isLarge = Math.min(width, height) >= 6;
@@ -56,6 +56,7 @@ export function paintFailed(pen: Pen, { x, y, width, height }: Rect, least = 8):
   );
 }
 
+// The colours of a task's box by its state: the background, the border, and the text on a dark background.
 const grounds: Readonly<Record<number, Ink>> = {
   [cellState.next]: 'change',
   [cellState.last]: 'change-soft',

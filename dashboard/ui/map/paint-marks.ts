@@ -9,6 +9,7 @@ const LABELS_MAX = 12;
 /** Labels nodes that are down, even if other nodes have no names. Neighbours share a label. */
 export function paintDownNodes(pen: Pen, scene: Scene): void {
   const { layout, rows, state, muted, width } = scene;
+  /** Consecutive down nodes in one column. `last` is the index of the last one's row. */
   interface Run {
     readonly x: number;
     readonly label: string;
@@ -24,6 +25,7 @@ export function paintDownNodes(pen: Pen, scene: Scene): void {
     const at = layout.rows[i];
     if (!node || !at || node.state === 'ready') return;
     const isMuted = muted.has(row.key);
+    // A bar covers the row's cells. It is at least four cells wide, so that a node with few tasks is visible too.
     const last = cellAt(at, Math.max(3, Math.min(row.count, at.perLine) - 1));
     const right = last.x + last.width;
     const left = at.cellsX - 1;
@@ -43,6 +45,7 @@ export function paintDownNodes(pen: Pen, scene: Scene): void {
     const words = count === 1 ? `${label} down` : `${count} nodes down`;
     const wide = pen.widthOf(words, 12, 600) + 14;
     const mid = Math.max(12, (top + bottom) / 2);
+    // The label is right of the column, or left of it at the edge of the map.
     const left = right + wide > width ? Math.max(0, x - wide - 2) : right;
     pen.fill('page', left - 1, mid - 11, wide + 2, 22);
     pen.fill('bad', left, mid - 10, wide, 20);

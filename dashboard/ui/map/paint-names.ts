@@ -7,6 +7,7 @@ import type { Ink, Pen } from './pen.ts';
 import type { MapRow } from './rows.ts';
 import { availabilityOf, isDown, roleOf, type Scene } from './scene.ts';
 
+/** Draws a row's name and, if the layout has space for it, the node's role. A down node is highlighted unless the user has muted it. */
 export function paintName(
   pen: Pen,
   layout: Layout,
@@ -66,6 +67,7 @@ function paintBar(pen: Pen, x: number, mid: number, share: number, reserved = 0)
   pen.text(percent(share), x + wide + 34, mid, { ...style, ink: isHigh ? 'ink' : 'quiet' });
 }
 
+/** Draws the heading above a node's task boxes: its name, state and resources and, on a wide map, its load charts. */
 export function paintBoxHead(
   pen: Pen,
   scene: Scene,

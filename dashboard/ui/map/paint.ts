@@ -8,6 +8,7 @@ import { paintBoxHead, paintEnd, paintName } from './paint-names.ts';
 import type { Pen } from './pen.ts';
 import { isDown, type Scene, worstOf } from './scene.ts';
 
+/** Draws the whole scene. `layout.level` is the level of detail: from `boxes` over `lines` and `columns` down to `squares`. */
 export function paintMap(pen: Pen, scene: Scene): void {
   const { layout, rows, state } = scene;
   if (layout.level === 'lines') paintHeads(pen, scene);
@@ -82,6 +83,7 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
       const paint = (): void => {
         pen.on.globalAlpha = alpha;
         if (layout.level === 'boxes') paintBox(pen, rect, state, cell, now);
+        // A failed task is enlarged to at least 8 pixels only in the map by node.
         else if (of === cellState.failed) paintFailed(pen, rect, rows.by === 'node' ? 8 : 0);
         else paintCell(pen, rect, of, isFocused);
       };
@@ -94,6 +96,7 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
   pen.on.globalAlpha = 1;
 }
 
+/** Draws one square per row, in the worst state of its tasks. Failed ones are drawn last, because they may cover their neighbours. */
 function paintSquares(pen: Pen, { layout, rows, state, focus, muted }: Scene): void {
   const bad: PlacedRow[] = [];
   rows.rows.forEach((row, i) => {

@@ -1,5 +1,6 @@
 /** Draws on a canvas with the colours of the style sheet. */
 
+/** The colours ("inks"). Each is the name of a CSS custom property, such as `--quiet`, so the canvas follows the theme. */
 const names = [
   'ink',
   'quiet',
@@ -82,6 +83,7 @@ export class Pen {
     return this.on.measureText(words).width;
   }
 
+  /** Truncates a text to the width with an ellipsis. A binary search finds the longest prefix that fits. */
   #cut(words: string, most: number): string {
     if (most === Infinity || this.on.measureText(words).width <= most) return words;
     let [low, high] = [0, words.length];

@@ -15,6 +15,7 @@ export interface Place {
   readonly cell: number;
 }
 
+/** Returns the row and the cell at a point of the map, or undefined outside all rows. */
 export function placeAt(
   layout: Layout,
   { rows }: MapRows,
@@ -86,6 +87,7 @@ export function describePlace(
   const node = by === 'node' ? state.nodes[row.key] : undefined;
   if (!node) return { name: row.label, words: many(row.count, 'task') };
   const load = state.load.get(row.key);
+  // The states from `waits` on are pending, failed and lost.
   const bad = row.cells.filter((each) => (state.cells.state[each] ?? 0) >= cellState.waits).length;
   const words = [
     node.state,
@@ -103,6 +105,7 @@ function ofCell(state: State, cell: number, now: number): PlaceDescription {
   const service = services[cells.service[cell] ?? -1];
   const node = nodes[cells.node[cell] ?? -1];
   const image = of === cellState.last ? (service?.update?.from ?? service?.image) : service?.image;
+  // A global service's task has slot 0, and its name already includes the node.
   const isNamed = (cells.slot[cell] ?? 0) === 0;
   const words = [
     `${stateWords[of]}${node && !isNamed && of !== cellState.lost ? ` on ${node.name}` : ''}`,
