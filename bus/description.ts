@@ -39,13 +39,17 @@ export const nodeDescription: v.GenericSchema<unknown, NodeDescription> = v.pipe
     dataAddr: v.exactOptional(address),
     wireguardKey: v.exactOptional(wireguardKey),
     csi: v.exactOptional(cutList(csiInfo, limits.descriptionListMax)),
+    /** The CIDRs for which the host already has other routes. */
     ranges: v.exactOptional(cutList(short, limits.descriptionListMax)),
+    /** The routing mesh ports that the node does not publish, because a program on the host listens on them. */
     sparedPorts: v.exactOptional(cutList(portKeyText, limits.descriptionListMax)),
     networkError: v.exactOptional(cutLine(limits.networkErrorLengthMax)),
+    /** The nodes that do not respond to this node's probes at the VXLAN port, and those that do not respond in the encrypted tunnel. */
     silentPeers: v.exactOptional(cutList(short, limits.silentPeersMax)),
     silentTunnelPeers: v.exactOptional(cutList(short, limits.silentPeersMax)),
     engineHasDockerSocket: v.exactOptional(v.boolean()),
     featureLevel: v.exactOptional(count),
+    /** The devices and privileges that the daemon's `--allow` flag permits. */
     allows: v.exactOptional(cutList(short, limits.descriptionListMax)),
     platform: v.object({ architecture: short, os: short }),
     resources: v.object({

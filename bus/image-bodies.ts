@@ -18,6 +18,10 @@ const sourcesRequest = v.object({ taskId: word });
 export const sourcesRequestFrom = (body: unknown): string | undefined =>
   readAs(sourcesRequest, body)?.taskId;
 
+/**
+ * An image that a node can serve to others. `key` identifies the build on any engine, whereas `id` depends on the image store.
+ * `ticket` is the password for the download at `port`. `isPart` means that the node is still fetching the image, and serves what it has.
+ */
 const offer = v.object({
   id: imageId,
   key,
@@ -28,9 +32,10 @@ const offer = v.object({
   isPart: lenient(v.boolean()),
 }) satisfies v.GenericSchema<unknown, ImageOffer>;
 
+/** The exact builds of an image that a service is pinned to. There may be several, for different platforms. */
 const pins = cutList(v.object({ id: imageId, key }), limits.imagePlatformsMax);
 
-/** A node's response to a manager. */
+/** A node's response when a manager requests an image: its first offer, if it has any, and the others in `more`. */
 const offerReply = v.object({
   ok: v.literal(true),
   offer: v.exactOptional(offer),
@@ -51,7 +56,7 @@ const source = v.object({
 
 const sources = cutList(source, limits.imageSourcesMax);
 
-/** The images that services use. The lists are never cut. */
+/** The images that services use, which must not be removed. The lists are never truncated, because a dropped entry would be unprotected. */
 const keep = v.object({ references: v.array(image), keys: v.array(key) });
 
 /** Requests that a node remove an image if its disk usage is above `cleanup` percent. */

@@ -54,7 +54,7 @@ const record = v.object({
   id: name,
   /** Leader's wall clock, ms; never goes back from one record to the next. */
   at: v.pipe(v.number(), v.finite()),
-  /** `hashOf` the record before; '' at the beginning of a lineage. */
+  /** The `hashOf` the previous record, which chains the records. It is '' if there is none. */
   prev: v.pipe(v.string(), v.regex(/^(?:[0-9a-f]{64})?$/)),
   changes: v.array(fields),
   /** The forwarded commands that this record carries out: a manager without a response finds the result here. */
@@ -63,7 +63,7 @@ const record = v.object({
   traces: v.exactOptional(v.pipe(v.array(tracedChanges), v.readonly())),
 });
 
-/** A transaction. The first one of an epoch is `leader`'s claim; without changes it is a claim or a barrier. */
+/** One transaction of the state log. A manager becomes the leader by writing an epoch's first record, its claim, which needs no changes. */
 export interface LogEntry extends Readonly<Omit<v.InferOutput<typeof record>, 'changes'>> {
   readonly changes: readonly Change[];
 }

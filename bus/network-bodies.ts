@@ -67,10 +67,12 @@ const tableApplied = v.object({ networkId: id, index: count });
 export type TableApplied = Readonly<v.InferOutput<typeof tableApplied>>;
 export const tableAppliedFrom = reader(tableApplied);
 
+/** A node's notice that a task starts or stops serving traffic. The leader acknowledges it when all nodes know. */
 const serveRequest = v.object({ taskId: id, serving: v.boolean() });
 export type ServeRequest = Readonly<v.InferOutput<typeof serveRequest>>;
 export const serveRequestFrom = reader(serveRequest);
 
+/** A node's request to attach a standalone container to attachable networks. The response has the task that represents the container. */
 const attachRequest: v.GenericSchema<unknown, AttachRequest> = v.object({
   networks: v.pipe(cutList(id, limits.attachedNetworksMax), v.minLength(1)),
   names: cutList(id, limits.attachedNamesMax),

@@ -15,6 +15,7 @@ const probeRequest = v.object({
     v.object({
       scheme: v.picklist(['http', 'https', 'h2c']),
       host: v.pipe(v.string(), v.regex(/^[\w*.-]{0,253}$/)),
+      /** Sends an invalid request, which the task's HTTP server refuses even while its application does not respond. */
       isMalformed: v.boolean(),
     }),
   ),
@@ -23,6 +24,7 @@ export type ProbeRequest = Readonly<v.InferOutput<typeof probeRequest>>;
 export const probeRequestFrom = reader(probeRequest);
 
 const flag = v.exactOptional(v.boolean());
+/** `status` is the HTTP status. `isSilent` means that no response came, and `isClosed` that the task closed the connection without one. */
 const probeReply = v.union([
   v.object({ ok: v.literal(true), status: count, isSilent: flag, isClosed: flag }),
   refusalBody,
@@ -78,7 +80,7 @@ export const usageReplyFrom = reader(
   v.object({ tasks: cutList(taskUsage, limits.taskUsagesPerResponseMax) }),
 );
 
-/** Parses a manager's reply to `present`, the request that checks whether it is running. */
+/** Parses a manager's reply to `present`, which checks whether it is running. `writeError` is set if it reports a failed disk write. */
 export const presenceFrom = reader(
   v.object({ writeError: v.exactOptional(cutLine(limits.statusTextLengthMax)) }),
 );

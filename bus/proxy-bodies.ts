@@ -12,15 +12,16 @@ const sitesRequest = v.object({ feed: shortText(100), version: count });
 export type SitesRequest = Readonly<v.InferOutput<typeof sitesRequest>>;
 export const sitesRequestFrom = reader(sitesRequest);
 
-/** A `SitePage`. The leader responds only when there is a change. */
+/** One page of changed sites. The leader responds only when there is a change. The last page also lists all host names in `hosts`. */
 const sitesReply = v.object({
   ok: v.literal(true),
   ...sitesRequest.entries,
   changed: listOf<Site>(),
   hosts: v.exactOptional(listOf<string>()),
   gateway: v.string(),
+  /** The key thumbprint of the swarm's ACME account, with which a proxy responds to certificate challenges. */
   thumbprint: v.string(),
-  /** Optional, so that a proxy keeps serving while `node upgrade` has not reached the leader yet. */
+  /** The settings for all sites. Optional, so that a proxy keeps serving while `node upgrade` has not reached the leader yet. */
   front: v.exactOptional(v.custom<FrontSettings>(() => true)),
 });
 export type SitesReply = Readonly<v.InferOutput<typeof sitesReply>>;
@@ -34,6 +35,7 @@ const checksReport = v.object({
       host: shortText(253),
       digest: count,
       error: v.exactOptional(cutLine(250)),
+      /** True if `error` means that the check itself could not run. */
       isUnknown: v.exactOptional(v.boolean()),
       path: v.exactOptional(shortText(200)),
     }),
@@ -52,9 +54,13 @@ const socketsReport = v.object({
   taskId: shortText(100),
   sockets: v.object({
     open: ports,
+    /** The listeners that the proxy cannot reach, such as `127.0.0.1:3000`. */
     unreachable: listWithin(cutLine(60), limits.taskSocketsMax),
+    /** The ports that the task's image exposes. */
     exposed: ports,
+    /** True if the ports have been unchanged for so long that the application has probably finished starting. */
     isSettled: v.exactOptional(v.boolean()),
+    /** The result of the HTTP probe of each port. */
     responses: v.exactOptional(
       listWithin(
         v.object({
@@ -71,7 +77,10 @@ const socketsReport = v.object({
 });
 export const socketsReportFrom = reader(socketsReport);
 
-/** Parses the leader's response to a sockets report: a `SocketsVerdict` or a refusal. */
+/**
+ * Parses the leader's response to a sockets report, or its refusal. `isReady` means that the task listens on the ports of all its routes.
+ * `mustWait` means that it must not be reported as running yet, because a rollout would continue. `probes` are the requests to send it.
+ */
 export const socketsReplyFrom = reader(
   v.union([
     v.object({
@@ -85,11 +94,12 @@ export const socketsReplyFrom = reader(
   ]),
 );
 
-/** Parses a request for the `DrainTerms` of a stopping task. It shares the subject of `ServeRequest`. */
+/** Parses a node's query for how long a stopping task may finish its open requests. It shares the subject of `ServeRequest`. */
 export const drainRequestFrom = reader(
   v.object({ taskId: shortText(100), drains: v.literal(true) }),
 );
 
+/** Parses the response to a drain query. `isDropped`: no reachable proxy routes to the task any more. `proxies`: their addresses. */
 export const drainReplyFrom = reader(
   v.union([
     v.object({

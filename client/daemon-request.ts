@@ -88,6 +88,7 @@ export async function whileResponsive<T>(
 const unreachable = ({ url, from }: DaemonHost, why: string): Error =>
   new Error(`cannot reach the daemon at ${pathIn(url)} (${from}): ${why}`);
 
+/** The explanations of connection errors, by Node's error code. Some codes mean something else through an SSH tunnel. */
 const causes: Readonly<Record<string, string>> = {
   EACCES: 'permission denied; run as root or join the docker group',
   ENOENT: 'no such socket; is natswarm running?',
@@ -100,6 +101,7 @@ const tunnelCauses: typeof causes = {
   ECONNRESET: 'the connection was closed; is natswarm running?',
 };
 
+/** Sends a request that `end` can abort in addition to its own signal, and turns a connection error into a message with a remedy. */
 const sendUntil = (
   host: DaemonHost,
   daemonRequest: DaemonRequest,
@@ -111,6 +113,7 @@ const sendUntil = (
       const cause = known[error.code ?? ''] ?? errorText(error);
       if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
         throw new TunnelLost(unreachable(host, cause).message);
+      // If the user has not chosen this local daemon explicitly, they may have meant a remote swarm in another Docker context.
       const isImplicitHost = host.dockerContext === 'guessed' || host.from === localHost.from;
       const advice = isImplicitHost ? contextAdvice() : undefined;
       throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);
@@ -246,6 +249,7 @@ const versionChecks = new Map<string, VersionCheck>();
 export const findHost = async (flag: string | undefined): Promise<DaemonHost> =>
   withVersionCheck(await findHostOfAnyVersion(flag));
 
+/** Makes requests to the host check the swarm's feature level, the number of the feature set that all of its managers support. */
 export function withVersionCheck(host: DaemonHost): DaemonHost {
   const readLevel = async (): Promise<number> =>
     (
@@ -268,6 +272,7 @@ export async function findHostOfAnyVersion(flag: string | undefined): Promise<Da
   const host = await withTunnel(await withFailover(hostFrom(flag)));
   const isDockers = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
   if (!isDockers || isRemoteDaemon(host.url)) return host;
+  // Docker's own settings may lead to a plain Docker Engine, which responds to natswarm's routes with 404.
   const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;
   if (host.dockerContext === 'guessed') return localHost;

@@ -51,7 +51,7 @@ export class DashboardSource implements DaemonApi {
     yield* linesOf(response);
   }
 
-  /** Diagnoses a failed request: the daemon is unreachable, outside a swarm, locked, a worker, or without a leader. */
+  /** Diagnoses a failed request: the daemon is unreachable (`away`), `outside` any swarm, `locked`, a `worker`, or `leaderless`. */
   async explain(error: unknown): Promise<Pick<Status, 'state' | 'message'>> {
     const message = errorText(error);
     // A request for `/info` would time out too.

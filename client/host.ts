@@ -60,6 +60,7 @@ export function hostFrom(flag: string | undefined, env: Env = process.env): Daem
   if (given !== '') return withTls({ url: urlOf(given), from: '--host' }, env);
   // NATSWARM_HOST is also the daemon's own setting, so it may list several addresses.
   const natswarmHosts = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
+  // An address that is not TCP, such as the unix socket, is preferred.
   const own =
     natswarmHosts.find((url) => !url.startsWith('tcp:') && url !== '') ??
     natswarmHosts.find(Boolean);
@@ -128,6 +129,7 @@ function contextHost(env: Env): DaemonHost | undefined {
     | undefined;
   const name = env['DOCKER_CONTEXT'] || config?.currentContext || 'default';
   if (name === 'default') return undefined;
+  // The docker CLI names a context's folders after the SHA-256 of its name.
   const id = createHash('sha256').update(name).digest('hex');
   const meta = readContext(env, id);
   const { Host: url, SkipTLSVerify: isUnchecked = false } = meta?.Endpoints?.docker ?? {};
@@ -137,6 +139,7 @@ function contextHost(env: Env): DaemonHost | undefined {
     );
   const tlsDir = join(dir, 'contexts', 'tls', id, 'docker');
   const tls = existsSync(tlsDir) || isUnchecked ? { tls: { dir: tlsDir, isUnchecked } } : {};
+  // A local socket in the current context may just be this machine's Docker Engine. `DOCKER_CONTEXT` is an explicit choice.
   const isGuess = url.startsWith('unix:') && !env['DOCKER_CONTEXT'];
   return {
     url,
@@ -164,6 +167,7 @@ export function connectTo({ url, from, tls, tunnel }: DaemonHost): Socket {
   return connectTls({
     host,
     port: Number(port),
+    // SNI takes only host names, not IP addresses.
     ...(/[a-z]/i.test(host) && !host.includes(':') && { servername: host }),
     rejectUnauthorized: tls.isUnchecked !== true,
     ...file('ca'),

@@ -6,6 +6,7 @@ const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 export class Interruption {
   #line = '';
   #isHeld = false;
+  /** The exit code for the last signal, 128 plus its number as in shells. It is 0 until a signal arrives. */
   #code = 0;
   #cancel: AbortController | undefined;
   readonly #onSignal = (signal: keyof typeof signals): void => this.#receive(128 + signals[signal]);
@@ -47,6 +48,7 @@ export class Interruption {
     if (this.#code > 0) this.#end();
   };
 
+  /** Handles a signal. The first one cancels a cancellable step, is deferred during a `hold` step, and otherwise exits. */
   #receive(code: number): void {
     const isSecond = this.#code > 0;
     this.#code = code;

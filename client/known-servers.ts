@@ -106,9 +106,11 @@ export function afterReport(
   reporter: KnownServer,
   { NodeID, ControlAvailable, RemoteManagers }: SwarmReport,
 ): readonly KnownServer[] {
+  // A daemon without a node ID, such as one outside a swarm, tells nothing about the recorded node.
   if (NodeID === '') return all;
   if (NodeID !== reporter.nodeId)
     return all.filter((one) => one.destination !== reporter.destination);
+  // Only a server that is already recorded as a manager is trusted with roles, so that a worker cannot make itself a failover target.
   if (!reporter.isManager || !ControlAvailable || RemoteManagers === null) return all;
   const managers = new Set([NodeID, ...RemoteManagers.map((manager) => manager.NodeID)]);
   return all.map((one) =>

@@ -17,6 +17,7 @@ export class UnsupportedDaemon extends HttpError {
   }
 }
 
+/** Rejects requests to a swarm whose feature level is below `floorLevel`, the oldest one that this release works with. */
 export class VersionCheck {
   readonly #readLevel: () => Promise<number>;
   /** The pending or successful check. A failure is not cached, so that a dashboard recovers after an upgrade. */

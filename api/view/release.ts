@@ -19,10 +19,12 @@ export function releaseView(release: Release) {
     ID: id,
     Number: number,
     Outcome: outcome,
+    // The release has not changed the stack: it is still fetching its images, or it ended before that was done.
     Unapplied: release.isUnapplied,
     Author: authorOf(release),
     Sender: sender,
     Commit: commit,
+    // For a rollback: the number of the release that it restores.
     Restores: restores,
     CreatedAt: timeOf(meta.createdAt),
     EndedAt: endedAt === undefined ? undefined : timeOf(endedAt),
@@ -30,6 +32,8 @@ export function releaseView(release: Release) {
     Warnings: release.warnings,
     RestartLoop: loop && { Service: loop.service, At: timeOf(loop.at) },
     Failure: failure && {
+      // Excused: the failed services were already short of replicas and the release did not change them, so it was not rolled back.
+      // Unproven: an earlier failed release may have broken one of them, so this release does not count as good either.
       ...compact({ Excused: failure.isExcused, Unproven: failure.isUnproven }),
       What: failure.what,
       Services: failure.services.map(({ name, text }) => ({ Name: name, Text: text })),
@@ -54,6 +58,7 @@ export function changesBetween(from: StackContent, to: StackContent): Changes {
     return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];
   });
   const removed = from.services.filter((one) => !namesake(to, one));
+  // `files` are the stack's secrets and configs. They are immutable, so the same name with another ID is a new version.
   const renewed = to.files.filter(({ kind, name, id }) =>
     from.files.some((one) => one.kind === kind && one.name === name && one.id !== id),
   );

@@ -52,12 +52,13 @@ function endpointView(
   networks: Networks,
 ) {
   const endpoint = fieldsOrNone(stored);
+  // `stored` holds the allocated ports and virtual IPs. Until it exists, the ports of the spec are shown.
   const ports = (stored === undefined ? EndpointSpec?.Ports : readPorts(endpoint['ports'])) ?? [];
   const addresses = attachmentsOf(endpoint['virtualIps'], networks).map(({ network, address }) => ({
     NetworkID: network.id,
     Addr: address,
   }));
-  // a network of the engine gets an entry without an address
+  // A predefined network, such as `host` or `bridge`, gets an entry without an address. DNS round robin has no virtual IPs at all.
   const ofEngine =
     EndpointSpec?.Mode === 'dnsrr'
       ? []

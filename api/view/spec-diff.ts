@@ -4,6 +4,7 @@ import type { ServiceSpec } from '../../domain/model/spec.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { isPublicLabel } from '../../domain/spec/labels/public.ts';
 
+/** The words for a changed field whose values must not be shown, by the type of the change. */
 const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 
 /** The fields whose text may be shown. Any other may hold a secret, because Compose interpolates variables into any text. */
@@ -41,6 +42,7 @@ export function changedFields(
         readonly oldValue?: unknown;
         readonly value?: unknown;
       };
+      // Secrets and configs are immutable, so a new ID under the same name is a new version.
       if (/^(?:Secret|Config)ID$/.test(String(path.at(-1))))
         return printableLine(`${path.slice(0, -1).join('.')}: another version`);
       return printableLine(
@@ -78,6 +80,7 @@ function byName(spec: ServiceSpec, networkNames: DiffOptions['networkNames']): o
   const { ContainerSpec: container, Networks } = spec.TaskTemplate;
   const ContainerSpec = {
     ...container,
+    // The builds of a locally built image are compared as one field of short image IDs.
     LocalImages: undefined,
     ImageID: container.LocalImages?.map(({ id }) => id.replace('sha256:', '').slice(0, 12)).join(),
     Env: Object.fromEntries((container.Env ?? []).map((line) => line.split(/=(.*)/s))),

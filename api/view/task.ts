@@ -86,6 +86,7 @@ export function taskView(task: Task, networks: Networks = noNetworks) {
     GenericResources: orAbsent(readGenerics(task.generic)),
     NetworksAttachments: orAbsent(allAttachments(task, networks)),
     Volumes: null,
+    // natswarm's own field. It marks the one failed task that a service keeps beyond its task history, so that its log stays readable.
     IsEvidence: task.isEvidence,
   };
 }

@@ -28,14 +28,17 @@ export interface Cell {
 const hasFailed = ({ status: { state } }: Task): boolean =>
   state === 'failed' || state === 'rejected';
 
-/** Returns the keys under which `slotsOf` may list a task. Which one applies depends on its service's mode. */
+/**
+ * Returns the keys that a task's slot may have. A global service's slots are keyed by node ID and all others by slot number. Slot 0
+ * occurs in both global services and jobs, so both keys are returned for it.
+ */
 export const slotKeysOf = ({ slot, nodeId }: Task): readonly SlotKey[] =>
   slot === 0 ? [slot, nodeId] : [slot];
 
 /**
  * Returns the cells of each slot of a service: first the current task's, if any, then those of tasks on nodes that are down. A restart
  * changes a cell and does not add one.
- * @param places only these slots; undefined: all
+ * @param onlySlots the slots to include, or undefined for all
  */
 export function cellsOf(
   service: Service,
@@ -52,6 +55,7 @@ export function cellsOf(
   const cells = new Map<SlotKey, readonly Cell[]>();
   for (const slot of slotsOf(service, tasks).values()) {
     const shown = shownTask(slot, replicas);
+    // A job shows only the tasks of its latest run.
     const isNow = shown !== undefined && (run === undefined || shown.run === run);
     const found = isNow && stateOf(shown, slot, view.node(shown.nodeId), isOnNext);
     const own: Cell[] = found ? [{ slot: shown.slot, nodeId: shown.nodeId, ...found }] : [];
@@ -71,11 +75,12 @@ function shownTask(slot: Slot, replicas: number): Task | undefined {
   const wanted = slot.tasks.findLast(({ desired }) => isWanted(desired));
   if (wanted !== undefined) return wanted;
   const newest = newestOf(slot);
+  // A string key is a global service's node. A slot numbered above the replica count is left over from scaling down.
   const isInUse = typeof slot.key === 'string' || slot.key <= replicas;
   return newest !== undefined && isInUse && hasFailed(newest) ? newest : undefined;
 }
 
-/** Returns a function that tells old from new tasks during an update. */
+/** Returns a function that gives a running task's cell state: `last` (old version) or `next` (new) during an update, otherwise `runs`. */
 function versionCheck(service: Service): (task: Task, node: Node | undefined) => CellState {
   if (!isActive(service) && !isPaused(service)) return () => cellState.runs;
   const check = new DirtyCheck(service);

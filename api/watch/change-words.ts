@@ -28,7 +28,7 @@ function createdWords(kind: string, { role, image = '', mode }: EventData): stri
   return `created, ${imageName(image)}${count}`;
 }
 
-/** Names the changed fields, except those that are shown with their values. */
+/** Names the changed fields, except those in `shown`, which the caller describes with their values. `false` entries are ignored. */
 function otherFields({ changed = [] }: EventData, shown: readonly (string | false)[]): string[] {
   const others = changed.filter((name) => !shown.includes(name));
   return others.length === 0 ? [] : [`changed ${others.join(' ')}`];
@@ -52,6 +52,7 @@ const exitWords = ({ exitCode }: EventData): string =>
 function progressParts(data: EventData): readonly string[] {
   const { run, update, by } = data;
   if (run !== undefined) return [`run ${run.replace('-', ' ')}${exitWords(data)}`];
+  // `by` is the sender of a command. Only the leader's own changes, which have none, report the progress of an update.
   if (by !== undefined || update?.state === undefined) return [];
   if (update.state === 'updating') return ['update started'];
   // A new spec without a rollout, such as the autoscaler's, keeps the state of an earlier update.

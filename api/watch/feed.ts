@@ -23,7 +23,7 @@ const lingerMs = 30_000;
 export class WatchFeed {
   readonly #ports: FeedPorts;
   readonly #readers = new Set<Reader>();
-  /** Readers that have received nothing yet. */
+  /** Readers that have received nothing yet, each with the position from which it wants to resume after a reconnect, if any. */
   readonly #newcomers = new Map<Reader, Place | undefined>();
   #isRunning = false;
   #wake: () => void = () => undefined;
@@ -49,6 +49,7 @@ export class WatchFeed {
     return this.#readers.size + this.#newcomers.size > 0;
   }
 
+  /** Runs one session: sends lines until there have been no readers for `lingerMs` or the daemon closes, and then ends all readers. */
   async #run(): Promise<void> {
     const { swarm, clock, closing } = this.#ports;
     const wake = (): void => this.#wake();
@@ -84,6 +85,7 @@ export class WatchFeed {
     }
   }
 
+  /** Sends the latest changes to the existing readers, and then the first text to new ones, which already includes those changes. */
   async #send(session: WatchSession): Promise<void> {
     const line = await session.next(this.#newcomers.size > 0);
     if (line !== undefined) for (const reader of this.#readers) reader.write(line);

@@ -46,6 +46,7 @@ export class LoadWatch {
     this.#end();
   }
 
+  /** Subscribes to the load reports, or renews the subscription if it is older than `renewMs`. */
   #listen(): void {
     if (this.#now() - this.#begunAt < renewMs) return;
     this.#begunAt = this.#now();
@@ -57,6 +58,7 @@ export class LoadWatch {
     });
   }
 
+  /** Returns the rows of these nodes. It also forgets the reports of nodes without a number, which the dashboard does not show. */
   #rowsOf(ids: Iterable<string>, numberOf: (id: string) => number | undefined): readonly LoadRow[] {
     const rows: LoadRow[] = [];
     for (const id of ids) {

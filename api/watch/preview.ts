@@ -127,6 +127,7 @@ class Rehearsal {
       if (isGlobal(service)) this.services.add(service.id);
   }
 
+  /** Alternates between planning and simulating the nodes, until a round changes nothing or a limit is reached. */
   async run(rest: () => Promise<void>): Promise<void> {
     this.#hurry({ Delay: 0 });
     for (let round = 0; round < roundsMax; round++) {
@@ -154,13 +155,16 @@ class Rehearsal {
     return { ...this.#compare(control?.state), reasons };
   }
 
-  /** Lets updates and rollbacks run now, and at this pace. */
+  /**
+   * Speeds up the services' updates and rollbacks in the simulation, and lifts their update windows. `Delay: 0` removes the pause between
+   * batches, and `Parallelism: 0` replaces all remaining tasks at once.
+   */
   #hurry(pace: { readonly Delay: 0 } | { readonly Parallelism: 0 }): void {
     for (const id of this.services) {
       const service = this.state.service(id);
       if (service === undefined) continue;
       const { UpdateConfig, RollbackConfig } = service.spec;
-      // an overridden start-first would ignore the parallelism
+      // If a slot's old and new task must not overlap, natswarm overrides start-first and ignores the parallelism. So stop-first is set.
       const order = 'Parallelism' in pace &&
         !mayOverlap(this.state, service) && { Order: 'stop-first' };
       const spec = {
@@ -173,7 +177,10 @@ class Rehearsal {
     }
   }
 
-  /** Skips the delays of services. Time stands still for jobs: their next runs, deadlines and expiry are not effects of the command. */
+  /**
+   * Plans each service once, and returns why work remains. If a service only waits for a delay, the simulated clock jumps to its end.
+   * Time stands still for jobs, because their next runs, deadlines and expiry are not effects of the command.
+   */
   #plan(): readonly ServiceReason[] {
     const reasons: ServiceReason[] = [];
     let next = this.#now;
@@ -205,6 +212,7 @@ class Rehearsal {
     );
   }
 
+  /** Sets the observed state of the selected tasks of the planned services. */
   #move(isMoved: (task: Task) => boolean, state: Task['status']['state']): void {
     const at = this.#now;
     const tasks = [...this.services].flatMap((id) => [...this.state.tasksOfService(id)]);
@@ -261,8 +269,8 @@ class Rehearsal {
   }
 
   /**
-   * Reports whether the slot would also get a new task without the command, which then neither evicts the last task nor makes the next one
-   * wait.
+   * Reports whether the slot's new task is no effect of the command, because the control run has created one too. It still counts as an
+   * effect if it is pending only with the command, or if the previous task's node is drained.
    */
   #changesAnyway(last: Task | undefined, next: Task, anyway: Task | undefined): boolean {
     if (anyway === undefined || anyway.id === last?.id) return false;

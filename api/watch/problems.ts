@@ -10,7 +10,7 @@ import { loopKeyPrefix, type ProblemRow } from './rows.ts';
 const everyMs = 1_000;
 /** The pause between two checks if the state has not changed, ms. Some problems depend only on time. */
 const idlePauseMs = 5_000;
-/** Limit for the share of CPU time. */
+/** The share of CPU time that the checks may use: a slow check is followed by a longer pause. A new reader raises the limit. */
 const shareMax = 0.005;
 const shareForNewReadersMax = 0.2;
 
@@ -20,6 +20,7 @@ export interface Numbered {
   readonly node: (id: string) => number | undefined;
 }
 
+/** `troubles` are the problems that need an operator's attention, and `notices` those that are often intended. */
 type ProblemRows = Record<'troubles' | 'notices', readonly ProblemRow[]>;
 
 /** Finds the swarm's problems for the dashboard stream, as often as its share of CPU time allows. */
@@ -46,7 +47,8 @@ export class ProblemWatch {
 
   /**
    * Reports whether it is time for the next check.
-   * @param hasNewReader `doctor` reads only one line, which must not show what its user has just fixed
+   * @param hasNewReader whether a reader has just connected. It gets an early check, because `natswarm doctor` reads only the first line,
+   * which must not list a problem that the user has just fixed.
    */
   isDue(hasNewReader: boolean): boolean {
     const pauseMs =
@@ -94,6 +96,7 @@ export function problemRow(problem: Problem, numbers: Numbered): ProblemRow {
   };
 }
 
+/** Returns the key by which the dashboard mutes a problem. It changes with the problem's objects or extent, which ends the mute. */
 function keyOf({ kind, subjects, ids, missing }: Problem): string {
   // Each restart of a crashing task changes the number of missing tasks, but not the problem.
   const extent = kind === 'tasks-failing' || kind === 'update-stopped' ? 0 : missing;

@@ -173,7 +173,10 @@ export type CellRow = readonly [
   since: number,
 ];
 
-/** Begins the key of a restart loop. A loop is not listed during its longer runs, and then returns with the same `since`. */
+/**
+ * The prefix of a restart loop's `key`. A loop leaves the list whenever its task runs for a while, and then returns with the same `since`.
+ * The prefix lets the dashboard keep it muted in between.
+ */
 export const loopKeyPrefix = 'loop/';
 
 /** A problem. Lists begin with the most urgent one. */

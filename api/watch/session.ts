@@ -60,6 +60,7 @@ export class WatchSession {
     if (swarm.leaderId() !== '') this.#view = await swarm.read().catch(() => this.#view);
     if (this.#view.cluster()?.id !== this.#clusterId) throw new Error('this is another swarm');
     const { index } = this.#view;
+    // Any change of the state may change the problems, so they are marked as stale.
     if (this.hasNews) this.#problems.note();
     const drawing = await this.#picture.update(this.#view, this.#yielder());
     const leadership = this.#leadership();
@@ -116,6 +117,7 @@ export class WatchSession {
     return this.#problems.check(known, wallNow(), this.#picture.numbers) ?? {};
   }
 
+  /** Returns the swarm's row, with its name and leader, if it has changed. It also records since when there has been no leader. */
   #leadership(): Pick<Changes, 'swarm'> {
     const { swarm } = this.#ports;
     const here = this.#view.node(swarm.local().nodeId);

@@ -55,7 +55,7 @@ const filesPerAge = 20;
 const blockBytes = 4_096;
 /** After each file a reader pauses for this multiple of the time that it took: all readers use at most a fifth of a core. */
 const readPauseFactor = 4;
-/** Archives outlive the generations of the log, so their files all carry this one. */
+/** Every journal file's header names a generation of the state log. An archive spans generations, so its files always name 0. */
 const generation = 0;
 
 /**
@@ -104,6 +104,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     else this.#timer ??= setTimeout(() => this.#save(), saveMs);
   }
 
+  /** Returns the log position at which the file that covers this time begins, or the log's beginning if the archive is younger. */
   placeAt(ms: number): RecordPlace {
     return { after: this.#files.findLast(({ since }) => since <= ms)?.after ?? 0 };
   }
@@ -120,6 +121,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     await this.#closeFile().catch(this.#options.onFault);
   }
 
+  /** Queues the unsaved items for writing, as one entry. If too many entries wait for the disk, it is dropped and becomes a gap. */
   #save(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -188,12 +190,14 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     return { found, ms: performance.now() - began };
   }
 
+  /** Returns the next page from the file that covers `from`. If that has no more, it returns an empty page that leads to the next file. */
   async #pageAfter(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
     const at = this.#files.findLastIndex((file) => isKnownFrom(file.after, from));
     const file = this.#files[at];
     const next = this.#files[at + 1];
     const page = file && (await this.#pageOf(file, from, max));
     if (page !== undefined || next === undefined) return page;
+    // There is a gap unless the next file begins exactly where the reader is.
     const isWhole = file !== undefined && next.after === from.after;
     return { items: [], next: { after: next.after }, isWhole };
   }
@@ -210,6 +214,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     if (last !== undefined && items.length > max)
       return { items: items.slice(0, max), next: recordPlaceOf(last), isWhole: true };
     const upTo = entries.at(-1)?.upTo ?? file.after;
+    // An empty page is still useful if it advances the reader: past records without items, or from within a record (`part`) to its end.
     const hasProgress =
       items.length > 0 || upTo > from.after || (upTo === from.after && from.part !== undefined);
     return hasProgress ? { items, next: { after: upTo }, isWhole: true } : undefined;

@@ -155,6 +155,7 @@ async function readHeader(handle: FileHandle, options: FileOptions): Promise<Fil
   const { file } = options;
   if (!header.subarray(0, 8).equals(fileMagic))
     throw new JournalError(`${file} is not a journal file`);
+  // This is called only for its check: it throws `Incompatible` for an unknown format version.
   upgraded(journalFormat, header.readUInt16BE(8), {});
   const keys = deriveKeys(options.key, header.subarray(24, 24 + saltBytes));
   const end = fileHeaderBytes - fileMacBytes;

@@ -18,6 +18,7 @@ export function encodeRecords(records: readonly LogRecord[]): Buffer {
 /** Yields the records of a frame, which share the payload's memory. `file` is only used in the message of a `JournalError`. */
 export function* decodeRecords(payload: Buffer, file: string): Generator<LogRecord, void> {
   for (let at = 0; at < payload.length;) {
+    // `end` is 0 if not even the record's header fits into the payload.
     const end = at + headBytes > payload.length ? 0 : at + headBytes + payload.readUInt32BE(at + 8);
     if (end === 0 || end > payload.length)
       throw new JournalError(`${file} contains a malformed frame`);

@@ -109,6 +109,7 @@ export class BusConnection implements Bus {
     return this.#link.close();
   }
 
+  /** Runs the subscriber's `admits` check before the body is decoded, and then delivers, drops or refuses the message. */
   #admit(message: Msg, handler: (message: BusMessage) => void, options: SubscribeOptions): void {
     const admission = options.admits?.(message.subject, sizeOf(message)) ?? 'accept';
     if (admission === 'accept') this.#deliver(message, handler, options);
@@ -147,6 +148,7 @@ export class BusConnection implements Bus {
       }
     };
     const traceparent = message.headers?.get('traceparent') ?? '';
+    // The reply subject of a JSON request is passed on, so that another manager can respond in this one's place.
     const inbox = encoding === 'json' ? message.reply : undefined;
     return { ...plain, reply, ...(inbox && { inbox }), ...(traceparent && { traceparent }) };
   }

@@ -4,7 +4,10 @@ import { roleUnits } from '../../pki/mod.ts';
 import { subjects } from '../subjects.ts';
 import type { OwnUsers } from './users.ts';
 
-/** Accounts of a manager's server. In any but `bus` only the daemon itself has a user. */
+/**
+ * The NATS accounts of a manager's server. Nodes and bus clients connect to `bus`. Only the daemon itself can use the others: `log` for
+ * the state log, `system` for monitoring, and `auth` for the auth callout, by which the server has the daemon check each connection.
+ */
 export const accounts = { bus: 'bus', log: 'log', system: 'system', auth: 'auth' } as const;
 
 /** Environment variable that hands the key of the store to the server. */
@@ -52,6 +55,7 @@ export interface ConfigOptions {
 const tlsTimeoutSeconds = 10;
 /** This is short so that clients retry soon while the auth callout is not served yet. */
 export const authTimeoutSeconds = 2;
+/** A placeholder that is replaced by a reference to `storeKeyVariable`. The reference must be unquoted, which JSON cannot express. */
 const storeKeyMark = '@store-key@';
 /**
  * A limit that is never reached, as the log is compacted and the disk is monitored. Without it, nats-server limits itself to three

@@ -29,7 +29,10 @@ export interface DialOptions {
   readonly user?: NKey;
   /** Responses arrive on subjects below it; a node may use only its own. */
   readonly inboxPrefix?: string;
-  /** The servers are on other machines, which may be off. Each attempt then first finds a server that sends its NATS greeting. */
+  /**
+   * The servers are on other machines, which may be off. Each attempt then first finds a server that sends its greeting, the `INFO` line
+   * with which nats-server opens every connection.
+   */
   readonly isRemote?: boolean;
   /** True for a manager's agent, whose pauses between attempts stay short. */
   readonly isManager?: boolean;
@@ -104,8 +107,9 @@ export class Dialer {
         this.#onError(error as Error);
         const isTimeout = error instanceof errors.TimeoutError;
         this.#timeouts = isTimeout ? this.#timeouts + 1 : 0;
-        // The other side accepts the connection and stays silent. The library leaks the socket of such an attempt, except in
-        // its own loop. Servers that have sent their greeting end the attempt themselves.
+        // A local timeout means that the server accepts connections but stays silent. The library leaks the socket of such an attempt,
+        // except in its own retry loop, so the next attempt uses that loop. A remote server has already sent its greeting, and ends a
+        // stuck attempt itself.
         silent = isTimeout && !this.isRemote;
       }
       await pause(systemClock, this.#pace.next(), signal);
@@ -153,6 +157,7 @@ export class Dialer {
     }
   }
 
+  /** Returns the timeout of the next attempt. For remote servers, it depends on the number of consecutive timeouts. */
   #timeoutMs(): number {
     const { connect: limits } = searchMs;
     if (!this.isRemote) return localTimeoutMs;

@@ -7,7 +7,7 @@ import { systemClock, untilTick } from '../../lib/clock.ts';
 /** How often the server gets a ping, and how long it may stay silent, ms. */
 const pingEveryMs = 500;
 const silentMs = 600;
-/** Pause between two attempts to reach a server again, at first and after `quickTries`, and the time limit of one, ms. */
+/** The pause between attempts to reach a server, ms. After `quickTries` attempts it is `trySlowlyEveryMs`. Each may take `tryMs`. */
 const tryEveryMs = 150;
 const quickTries = 40;
 const trySlowlyEveryMs = 1_000;
@@ -18,7 +18,7 @@ const graceMs = 50;
 /**
  * Watches a connection while it lasts. TCP retransmits at growing intervals: after a network outage of 2 s an old connection
  * may stay mute for 1.5 s more, while a new one works at once. So when the server is silent, new connections are tried beside
- * the old one. `onMute` gets the server that sent its greeting on one of them while the old one was still silent.
+ * the old one. `onMute` gets the server that sent its greeting (NATS' `INFO` line) on one of them while the old one was still silent.
  */
 export async function watchForSilence(
   connection: NatsConnection,

@@ -94,6 +94,8 @@ export class NatsLogGroup implements LogGroup {
 function surveyOf(health: ClusterHealth): LogSurvey {
   if (health.metaLeader === undefined)
     throw new BusError('no-responder', 'the JetStream cluster has no leader');
+  // `unsettled` is why the membership must not be changed now. `unsettledUp` is the same check for only the servers that respond.
+  // The "meta" fields describe JetStream's own raft group of all servers, and the "stream" fields the state log's group.
   const unsettled = unsettledReason(health, health.metaSize, lagMax);
   const up = withoutUnresponsive(health);
   const unsettledUp = unsettledReason(up, up.metaSize, lagMax);
@@ -119,6 +121,7 @@ function surveyOf(health: ClusterHealth): LogSurvey {
   };
 }
 
+/** Returns the state of a server's replica. It is `current` only if both the log's leader and the server itself report little lag. */
 function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['copy'] {
   const own = health.copies.find(({ server }) => server === name);
   const leading = health.copies.find(({ server }) => server === health.streamLeader);
@@ -130,6 +133,7 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
   return isCaughtUp && hasAll ? 'current' : 'behind';
 }
 
+/** Returns the sequence of the last record in a server's replica, 0 if the replica is stuck without a report, or undefined if unknown. */
 function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
   const own = health.copies.find(({ server }) => server === name);
   if (own !== undefined) return own.last;
@@ -138,6 +142,7 @@ function lastRecordOn(health: ClusterHealth, name: string, peer: string): number
   return lag > 0 && (health.responded.includes(name) || active > silentNs) ? 0 : undefined;
 }
 
+/** Reports whether a server is an online follower of the log whose replica has exactly the leader's records, without any lag. */
 function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {
   const [own, leading] = [name, health.streamLeader].map((one) =>
     health.copies.find(({ server }) => server === one),

@@ -63,6 +63,7 @@ export class NodeConnections {
     this.#checking.add(node);
     try {
       while (this.#count(node) > limits.busConnectionsPerNodeMax) {
+        // From here on, the counter collects the connections that open while the server is queried. They are added to the result.
         this.#counts.set(node, 0);
         const left = await this.#closeOldest(node).catch(() => undefined);
         // without a response the node's next connection tries again

@@ -8,7 +8,7 @@ export interface VoteResponse {
   readonly peer: string;
 }
 
-/** The last request that should raise the term. */
+/** The last poke: a vote request with a higher term, which cannot win but makes the surviving servers start an election at once. */
 export interface Poke {
   readonly term: bigint;
   /** ms on the clock's scale. */
@@ -31,6 +31,7 @@ export interface GroupSample {
 export type ElectionStep =
   | { readonly kind: 'poke'; readonly term: bigint }
   | { readonly kind: 'wait'; readonly reason: WaitReason; readonly last: Poke | undefined };
+/** Why no poke is sent: an unreadable response, a leader exists, a server is busy, too few respond, or the last poke is still at work. */
 export type WaitReason = 'unknown form' | 'led' | 'busy' | 'too few answers' | 'poked';
 
 /** An unused name. The candidate's log is empty, so no peer may vote for it. */
@@ -96,9 +97,11 @@ export function nextStep(
   return { kind: 'poke', term: highest + 1n };
 }
 
+/** Records when a term above the poke's was first seen, which means that a survivor has begun to campaign. */
 function withRise(poke: Poke, highest: bigint, now: number): Poke {
   return poke.roseAt === undefined && highest > poke.term ? { ...poke, roseAt: now } : poke;
 }
 
+/** Reports whether a poke has had its time: no campaign began within `campaignMs`, or one elected no leader within `agreeMs`. */
 const isOver = ({ at, roseAt }: Poke, now: number): boolean =>
   roseAt === undefined ? now - at >= campaignMs : now - roseAt >= agreeMs;

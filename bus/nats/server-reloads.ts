@@ -10,6 +10,7 @@ interface Debounce {
   /** The reload starts at the latest this long after the request. */
   readonly latestMs: number;
 }
+/** The values while no reload is pending. */
 const never: Debounce = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
 
 /**
@@ -107,6 +108,7 @@ export class ServerReloads {
   }
 }
 
+/** Selects the debounce for a TLS change: the server's own certificate or key has changed, a root was added, or none was added. */
 function kindOf(before: BusTls, after: BusTls): keyof typeof debounce {
   if (before.cert !== after.cert || before.key !== after.key) return 'urgent';
   const known = new Set(rootsIn(before));

@@ -97,9 +97,9 @@ async function requestServer(
   return (await system.request(subjectOf(system, verb), data, timeoutMs)).json<ServerResponse>();
 }
 
-/** By then a connection that an outdated manager has admitted is in the server's list, ms. */
+/** The delay of `cutOff`'s second pass, ms. By then, every connection that was being authenticated during the first is listed. */
 const lateMs = authTimeoutSeconds * 1_000 + 500;
-/** How far a manager may be behind, ms. */
+/** For how long after a revocation another manager may not know of it yet and still admit a connection, ms. */
 const lagMs = 1_000;
 
 /**

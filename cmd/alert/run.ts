@@ -59,6 +59,7 @@ export async function list({ host, format }: AlertOptions): Promise<string> {
   const { Targets, Alerts, SilencedUntil } = found;
   const rows = Targets.map(({ ID, Type, Secret, LastSentAt, Error: error }) => {
     const status = error ? `failing: ${error}` : LastSentAt ? 'ok' : 'not tested';
+    // A heartbeat target receives a message every minute as long as it works.
     const last = LastSentAt && (Type === 'heartbeat' && !error ? 'each minute' : ago(LastSentAt));
     return [ID, Type, Secret, last ?? 'never', status];
   });

@@ -34,6 +34,7 @@ export async function backup(
   const previous = `${file}.previous`;
   const hasEarlier = isBackup(file);
   const canSavePrevious = isBackup(previous) || !existsSync(previous);
+  // Without `--replace`, only this user's own backups are overwritten. Any other file at either path is an error.
   if (!replace && !hasEarlier) requireFree(file);
   if (!replace && hasEarlier && !isBackup(previous)) requireFree(previous);
   const hasKeyFile = keyFile !== undefined && existsSync(keyFile);

@@ -17,6 +17,7 @@ import { isOwnFile, ownFolder, requireFree, writeOwnFile } from '../../client/ne
 import { parseJson } from '../../lib/parse-json.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 
+/** What a manager issues to a bus client: its ID, its certificate, the trusted roots and the managers' bus addresses. */
 type Grant = ResponseOf<'client.create'>;
 export interface CreateOptions {
   readonly host?: string;
@@ -31,6 +32,7 @@ export async function create(
   { allow, host, replace: isForced = false }: CreateOptions,
 ): Promise<string> {
   const file = ownFolder(dir);
+  // The credentials of a removed client are useless, so they are overwritten without `--replace`.
   const replace = isForced || (await isOfRemovedClient(file, host));
   if (!replace) for (const one of grantFiles) requireFree(file(one));
   const { privateKey } = generateKeys();

@@ -21,6 +21,7 @@ export async function* daemonEvents(
   { since, after, isFollowing }: Pick<EventOptions, 'since' | 'after' | 'isFollowing'>,
   warn: (text: string) => void,
 ): AsyncGenerator<ChangeEvent, void> {
+  // An unavailable manager is an error at first. It is waited for only after the past events have been read.
   let mayWait = false;
   const readPage = async (from: Partial<RecordPlace>): Promise<PastPage> => {
     const path = pastPath({ since: since?.getTime() ?? 0, after: from });
@@ -38,6 +39,7 @@ export async function* daemonEvents(
     return isFollowing ? (await readPage(beyondEnd)).next : { after: 0 };
   };
   const begin = since === undefined ? await firstPlace() : { since: since.toISOString() };
+  // `missedEvents` yields all events up to the present, and returns where it stopped. The generation identifies the state log.
   let last = yield* missedEvents(readPage, begin, generationOf(String(after)));
   if (!isFollowing) return;
   mayWait = true;

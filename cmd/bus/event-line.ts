@@ -21,6 +21,7 @@ export function printedEvent(
     return `${time}  task ${taskText(data, host, action)}`;
   }
   const { id = '', name, hostname, by = '' } = data;
+  // `by` is the command's sender, `client NAME` or `node ID`. It is absent for the managers' own changes.
   const [what, who = ''] = by.split(' ');
   const from = by === '' ? '' : ` by ${what} ${hostnames.get(who) || who}`;
   const needsDetail =
@@ -38,6 +39,7 @@ function taskText(
   const name = [service?.name, slot || host].filter(Boolean).join('.');
   const place = host === undefined ? '' : ` on node ${host}`;
   const exit = exitCode === undefined || exitCode === 0 ? '' : `, exit code ${exitCode}`;
+  // An event that only repeats the task's state reports a change of its desired state.
   const wanted = isNewState === false && action === state ? `, desired state ${desiredState}` : '';
   return `${name} ${action}${place}${wanted}${exit}${error === undefined ? '' : `: ${error}`}`;
 }

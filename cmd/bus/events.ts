@@ -110,6 +110,7 @@ async function print(
     const { id = '', hostname }: EventData = event.data;
     // a node that joins has no hostname yet
     if (kind === 'node' && hostname) hostnames.set(id, hostname);
+    // A `gap` event reports that earlier events are no longer stored, so it is shown despite `--kind`.
     if (wanted !== undefined && kind !== 'gap' && !wanted.includes(kind)) continue;
     const line = isJson
       ? printableJson(JSON.stringify(event))

@@ -121,6 +121,7 @@ async function watch(swarm: Swarm, name: string): Promise<string> {
       ...reasons,
     ].filter(Boolean);
     const line = [`${name}: ${running}/${desired} tasks running`, ...more].join(', ');
+    // A completed rollback is a failure only if this command saw the update. Otherwise, it may be the status of a much earlier one.
     isUpdated ||= update === 'updating';
     if (isSettled(view) && !(isUpdated && update === 'rollback_completed')) return line;
     if (isSettled(view)) throw new Error(`${line}: the update failed and was rolled back`);

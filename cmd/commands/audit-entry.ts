@@ -10,7 +10,7 @@ export interface AuditEntry {
   readonly time: string;
   /** `client NAME`, `node ID` for the Docker API of a node, or `natswarm`. */
   readonly by: string;
-  /** How the command reached the API of that node. */
+  /** How the command reached the API of that node: `user NAME`, `certificate FINGERPRINT NAME` or `tcp ADDRESS`. */
   readonly via?: string;
   readonly command?: string;
   readonly kind: string;

@@ -8,7 +8,8 @@ const changesState = ({ state, previousState }: Step): boolean => state !== prev
 
 /**
  * Returns the node as it was at that time, or undefined if it was not in the swarm.
- * @param losses when tasks were lost with it, the oldest first, ms
+ * @param present the node as it is now, or undefined if it was removed
+ * @param losses the times at which the leader declared tasks on this node lost, the oldest first, ms
  */
 export function nodeAt(
   present: Node | undefined,
@@ -21,6 +22,7 @@ export function nodeAt(
   if (known === undefined || known.meta.createdAt > at || next?.action === 'created')
     return undefined;
   const { id, description, spec, status, manager } = known;
+  // The first later event records the state before it. Without one, the state has not changed since.
   const state = (next?.previousState ?? status.state) as NodeState;
   const isSameState = present !== undefined && !history.after.some(changesState);
   const outage =
@@ -68,8 +70,9 @@ function availabilityAt(spec: NodeSpec, { before, after }: History): NodeSpec['A
 }
 
 /**
- * Returns the fields of a node that was down. It kept its tasks until the first one was lost, or until it came back.
- * @param stillDown the present node, if the same outage lasts. Only then is its cause known
+ * Returns the outage fields of a node that was down at that time. The leader leaves a down node's tasks in place for a while, until
+ * `heldUntil`. Events do not record that time, so it is inferred from when the first task was declared lost or the node came back.
+ * @param stillDown the present node, if it is still in the same outage. Only then is the outage's cause known.
  */
 function outageAt(
   stillDown: Node | undefined,
@@ -83,7 +86,8 @@ function outageAt(
   const backAt = after.find(changesState)?.at;
   const endedAt = Math.min(lostAt ?? backAt ?? stillDown?.heldUntil ?? since, backAt ?? Infinity);
   const heldUntil = since !== unknownTime && endedAt > at ? endedAt : undefined;
-  // a silent node only has the grace period; a longer wait had a reason of its own, such as a stopped daemon
+  // A node that just stops responding keeps its tasks only for the grace period. A longer wait had another reason, such as a stopped
+  // daemon, and `until` is when that reason ended.
   const graceFrom = endedAt - limits.outageGraceMs;
   const until = graceFrom <= since ? since : endedAt;
   return compact({

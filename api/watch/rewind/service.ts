@@ -5,6 +5,7 @@ import { convertServiceSpec } from '../../../domain/spec/service.ts';
 import { stackLabel } from '../../../domain/spec/labels/stack.ts';
 import { type History, lookBackMs, type Step, unknownTime } from './history.ts';
 
+/** Reports whether an event changed the service in a way that replaces its tasks: its image, or any field but the mode and labels. */
 const changesTasks = ({ previousImage, changed = [] }: Step): boolean =>
   previousImage !== undefined || changed.some((name) => name !== 'Mode' && name !== 'Labels');
 
@@ -43,7 +44,7 @@ export function serviceAt(
     },
     changedAt: isSameSpec ? present.changedAt : before.findLast(changesSpec)?.at,
     spec: specAt(known, history, tasks, at),
-    // a rollback without a previous spec is one that natswarm began after a failure
+    // The problem rules read a rollback without a previous spec as an automatic one, so a placeholder is set in all other cases.
     previousSpec: isRequested(update, before) ? known.spec : undefined,
     updateStatus: update,
     moving: undefined,
@@ -70,6 +71,7 @@ function specAt(
   tasks: Iterable<Task>,
   at: number,
 ): ServiceSpec {
+  // The first later event has the image and replica count from before it if it changed them, and otherwise the unchanged values.
   const [{ image = '', previousImage: Image = image, previousReplicas, mode }] = after as [Step];
   const Mode =
     previousReplicas === undefined ? mode : { Replicated: { Replicas: previousReplicas } };
@@ -77,6 +79,7 @@ function specAt(
     .filter((task) => task.meta.createdAt <= at && task.spec.ContainerSpec.Image === Image)
     .toSorted((a, b) => a.specVersion - b.specVersion)
     .at(-1);
+  // The service stores only its present and its previous spec. After several changes, a task from that time is the better source.
   const changes = after.filter(changesTasks).length;
   const stored = changes === 0 ? spec : (previousSpec ?? spec);
   const isExact = changes === 0 || after.filter(changesSpec).length === 1;

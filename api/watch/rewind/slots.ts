@@ -9,7 +9,7 @@ import { reconfiguredAt } from './service.ts';
 
 /** What the other tasks of a slot reveal about one of them. */
 export interface Succession {
-  /** The exits that it carried from its predecessors. */
+  /** How the slot's earlier tasks exited. Each task inherits this list, from which restart loops are detected. */
   readonly exits: readonly TaskExit[];
   /** When the next task was created, ms. */
   readonly replacedAt: number | undefined;
@@ -23,6 +23,7 @@ export function successions(
   histories: Histories,
   serviceOf: (id: string) => Service | undefined,
 ): ReadonlyMap<string, Succession> {
+  // One list of events for each task, in the order of the tasks' first events. A global service's slot is its node.
   const lives = [...histories.task.values()]
     .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
     .filter((steps): steps is [Step, ...Step[]] => steps.length > 0)
@@ -36,6 +37,7 @@ export function successions(
       const previous = slot[i - 1]?.[0];
       const changedAt = reconfiguredAt(histories.service.get(service?.id ?? ''), at);
       const isUpdated = previous?.image !== image || (previous?.at ?? at) < changedAt;
+      // A task that results from an update or a move is not a restart, so it inherits no exits.
       if (isUpdated || isStoppedAfter(slot[i - 1] ?? [], at)) exits = [];
       found.set(id, { exits, replacedAt: slot[i + 1]?.[0].at });
       const delayMs = restartDelayMs(serviceOf(service?.id ?? '')?.spec.TaskTemplate);
@@ -64,5 +66,6 @@ function exitsAfter(
   const ranMs = at - (runningAt ?? at);
   if (end)
     return withExit(exits, { state: end.action, at, ranMs } as TaskExit, { delayMs, isJob: false });
+  // The task did not exit by itself. If it ran long enough to show that the earlier failures are over, they are forgotten.
   return runningAt !== undefined && outlives(ranMs, exits) ? [] : exits;
 }

@@ -45,10 +45,12 @@ export async function stateAt(
   const view = await viewAt(present, histories, at, rest);
   const picture = new Picture(view);
   await picture.update(view, rest);
-  // A flapping node's time is that of its last outage, when it was down instead.
+  // Present problems that had already begun at that time supply the kinds that events cannot reconstruct. A flapping node
+  // (`node-resting`) is left out: its `since` is the start of its last outage, during which it was shown as down instead.
   const lasting = problems({ view: present }, now).filter(
     ({ kind, since = Number.POSITIVE_INFINITY }) => since <= at && kind !== 'node-resting',
   );
+  // Events do not tell to which run of a job a finished task belonged, so the problems of jobs are not reconstructed.
   const isOfJob = (problem: Problem): boolean =>
     problem.ids.some((id) => isJob(view.service(id) ?? { spec: { Mode: {} } }));
   const isKnown = (problem: Problem): boolean =>
@@ -64,6 +66,7 @@ export async function stateAt(
   return { ...picture.whole, at, troubles: problemRows };
 }
 
+/** Builds the state at that time. Nodes, services and tasks are reconstructed; other objects that existed are taken as they are now. */
 async function viewAt(
   present: View,
   histories: Histories,
@@ -101,7 +104,7 @@ async function viewAt(
   const others = ofKinds<Objects>((kind) =>
     [...present.list(kind)].filter(({ meta }) => meta.createdAt <= at),
   );
-  // where a volume was is unknown once it has moved
+  // A `home` records the node that holds a local volume. It is left out if the volume has later events, because it may have moved.
   const home = others.home.filter(({ id }) => !histories.volume.get(id)?.after.length);
   return Store.load(present.index, { ...others, node, service, task, home });
 }

@@ -30,6 +30,7 @@ export function taskAt(
   const { service, reconfiguredAt, exits } = surroundings;
   const { before, after } = history;
   const [last, next] = [before.at(-1), after[0]];
+  // A task's first event has no previous state. If that is the next event, the task did not exist yet.
   const existed = next ? next.previousState !== undefined : present && present.meta.createdAt <= at;
   if (!existed) return undefined;
   const state = (next?.previousState ?? present?.status.state) as TaskState;
@@ -39,12 +40,14 @@ export function taskAt(
     time !== undefined && time <= at ? time : undefined;
   const entered = (name: TaskState): number | undefined =>
     before.find((step) => step.isNewState && step.state === name)?.at;
+  // Each time comes from the stored task or from an earlier event, whichever still has it.
   const runningAt =
     until(present?.runningAt) ??
     entered('running') ??
     (state === 'running' ? unknownTime : undefined);
   const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
   const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
+  // A task that has exited keeps its desired state until the leader replaces it. From then on, its desired state is `shutdown`.
   const ended =
     last && at < wantedUntil(last, createdAt, surroundings)
       ? (last.desiredState as DesiredState)
@@ -64,6 +67,7 @@ export function taskAt(
     exits: (present ? present.exits : exits) ?? [],
     endedInOutage: present?.endedInOutage,
     run: isJob(service) ? jobRunOf(service) : undefined,
+    // A stranded task was declared lost with its node, but has not been replaced.
     isStranded:
       isWanted(desired) &&
       (next ? last?.action === 'lost' : present?.isStranded && !!until(present.strandedAt)),
@@ -83,6 +87,7 @@ function wantedUntil(
   const availability = isGlobal(service) && nodes.get(end.node ?? '')?.spec.Availability;
   if (availability === 'drain') return end.at;
   if (availability === 'pause' && end.desiredState === 'ready') return replacedAt ?? Infinity;
+  // The desired state `ready` means that the task exited while it was still waiting out its restart delay.
   const delayEnd =
     end.desiredState === 'ready' ? createdAt + restartDelayMs(service.spec.TaskTemplate) : end.at;
   return replacedAt !== undefined && replacedAt < delayEnd + reactionMs ? replacedAt : delayEnd;
@@ -100,6 +105,8 @@ function desiredAt(
   const [last, next] = [before.at(-1), after[0]];
   const known = next === undefined ? present?.desired : last?.desiredState;
   if (known !== undefined) return known as DesiredState;
+  // If the next event did not change the desired state, it still shows the earlier one. If it did, the usual predecessor is assumed:
+  // `ready` before `running`, and otherwise the normal desired state of a job's or a service's task.
   const changesDesired = next?.isNewState === false && next.action === next.state;
   if (!changesDesired) return next?.desiredState as DesiredState;
   if (next.desiredState === 'running') return 'ready';
@@ -127,6 +134,7 @@ function templateAt(service: Service, Image: string, isOlder: boolean): Template
   if (Image === ContainerSpec.Image && !isOlder) return template;
   const spec = {
     ...template.spec,
+    // The real old settings are unknown. This difference makes the task count as outdated.
     ForceUpdate: ForceUpdate + 1,
     ContainerSpec: { ...ContainerSpec, Image },
   };
