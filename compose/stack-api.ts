@@ -14,7 +14,10 @@ import { timeoutSignal } from '../lib/clock.ts';
 
 const logsTimeoutMs = 5_000;
 
-/** Reports whether a stack's service is a job that a client started. Apart from templates, only those have a retention label in a stack. */
+/**
+ * Reports whether a stack's service is a one-off job that a client started, rather than a part of the stack file. In a stack, only such
+ * jobs and job templates have the retention label.
+ */
 export const isOneOffJob = (spec: { readonly Labels?: Labels | null } = {}): boolean =>
   spec.Labels?.[jobLabels.retain] !== undefined && !isJobTemplate(spec);
 
@@ -32,13 +35,14 @@ export class StackApi extends Client {
     return { label: [`${stackLabel}=${this.stack}`] };
   }
 
+  /** Lists the stack's objects of a kind, such as `services`. Omits one-off jobs, and "evidence": failed tasks kept for their logs. */
   async list<T>(noun: string): Promise<readonly T[]> {
     const path = `${filtered(`/${noun}`, this.filterOf(noun))}&status=true`;
     const all = await this.get<readonly (T & { Spec?: Partial<ServiceSpec> })[]>(path);
     return withoutEvidence(all).filter(({ Spec }) => !isOneOffJob(Spec));
   }
 
-  /** Queries the nodes for the state of these volumes and directories. */
+  /** Queries the nodes for the state of these volumes and directories. With `devices`, they also report devices and server addresses. */
   async survey(names: readonly string[], devices = false): Promise<ResponseOf<'volume.survey'>> {
     if (names.length === 0) return [];
     return this.call('volume.survey', { names, devices });

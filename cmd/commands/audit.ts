@@ -102,6 +102,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + firstChangeWithinMs;
+  // A page that is not whole follows events that this manager lacks. The gap is reported at the next event, which may be on a later page.
   let hasGap = false;
   for await (const page of pastPages((path) => getJson(host, path), {
     since: since.getTime(),
@@ -116,6 +117,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
       missingBefore: isGap ? first.time : undefined,
     };
     hasGap &&= first === undefined;
+    // This page reaches past `until`.
     if (events.length < page.events.length) return;
   }
 }

@@ -50,7 +50,7 @@ const pathOf = (task: string): string => `/natswarm/forward/${encodeURIComponent
 /** Rejects if there is no such task, or if it does not run. */
 async function requireTask(daemon: DaemonHost, task: string): Promise<void> {
   const { status, body } = await requestHost(daemon, { method: 'POST', path: pathOf(task) });
-  // a request without an upgrade only checks the task
+  // The daemon looks the task up before it rejects a request that lacks the Upgrade header, so status 400 means that the task runs.
   if (status !== 400) throw new Error(messageIn(body));
 }
 

@@ -16,7 +16,7 @@ export function clockFinding(name: string, aheadMs: number | undefined): Finding
   return { ...check, verdict: apartMs < skewMs.bad ? 'warning' : 'bad', said, todo };
 }
 
-/** Compares the daemons' clocks with that of the node `self`. */
+/** Compares the other nodes' clocks with that of the node `self`. `trees` is the data of `natswarm tree`, which has clock offsets. */
 export function skewChecks(trees: readonly TreeOfNode[], self: string): readonly PeerChecks[] {
   const own = trees.find(({ NodeID }) => NodeID === self)?.ClockOffsetMs ?? 0;
   return trees

@@ -43,7 +43,7 @@ export async function engineSettingFindings(
     bridgeDefaults: file['default-network-opts']?.bridge ?? {},
     authorizationPlugins: [...new Set(plugins)],
   };
-  // Only root can read the tables, so they are read only if they matter.
+  // The tables are this node's files of network state. Only root can read them, so they are read only if the engine has a default address.
   if (defaultAddress(protections) === undefined) return protectionFindings(protections, []);
   const exposed = await Promise.all([exposedByMesh(tablesDir), exposedInHostMode(host)]);
   return protectionFindings(protections, [...new Set(exposed.flat())].toSorted());

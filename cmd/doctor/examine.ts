@@ -41,6 +41,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     );
     findings.push(...daemonFindings(info), ...engineFindings);
   }
+  // The checks of other nodes are collected by node, and turned into findings at the end.
   const peers: PeerChecks[] = [];
   if (info?.Swarm.ControlAvailable === true) {
     const swarm = findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm'));

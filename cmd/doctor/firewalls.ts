@@ -1,5 +1,6 @@
 // Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack.
-// A `Gate` is a firewall chain that the swarm's packets pass through.
+// A `Gate` is a firewall chain that the swarm's packets pass through. Its `wanted` rules are those that natswarm needs in it, `own` are
+// those that natswarm has added, and `others` are all the rest.
 import type { Finding } from '../../domain/model/finding.ts';
 import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { shellQuoted, shellWords } from '../../domain/common/shell.ts';
@@ -8,6 +9,7 @@ import { clientsRule } from '../../netplane/firewall/host-rules.ts';
 import { DeviceNames } from '../../netplane/links/names.ts';
 import { ifNoRules, type RunProgram } from '../../netplane/run.ts';
 
+/** The names of natswarm's network interfaces, which start with `ns`. */
 const names = new DeviceNames('ns');
 const check = { id: 'other-firewalls', of: 'other firewalls' };
 
@@ -63,6 +65,7 @@ function outboundFinding(gates: readonly Gate[]): Finding {
   return { ...check, verdict: 'warning', said, todo };
 }
 
+/** Reports whether an nftables forward chain has no rule that admits outside clients to published ports. */
 const blocksClients = ({ program, kind, others }: Gate): boolean =>
   program === 'nft' && kind === 'forward' && !others.some(admitsClients);
 
@@ -96,6 +99,7 @@ const mayAdmitClients = (rule: string): boolean =>
 /** Reports whether this node forwards a port to a container on an overlay network, other than at a loopback address. */
 async function publishesPorts(run: RunProgram): Promise<boolean> {
   const table = await run(['nft', 'list', 'table', 'ip', 'natswarm']).catch(ifNoRules);
+  // Matches the sets and maps of natswarm's table that list published ports.
   const portBlockPattern = /^(?:set published_by_engine|map (?:tcp|udp|sctp)_(?:services|at_\w+)) /;
   return table
     .split(/\n\t(?=\w)/)

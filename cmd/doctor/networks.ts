@@ -19,6 +19,7 @@ import { firewallFindings } from './firewalls.ts';
 /** A command prefix that runs a probe in a temporary network namespace, so that it leaves nothing behind. */
 const inNewNamespace = ['unshare', '--net'] as const;
 const names = new DeviceNames('ns');
+/** An `ip -batch` command that creates a VXLAN device. */
 const vxlan = 'link add probe type vxlan id 1 dstport 4789 nolearning proxy\n';
 
 /** Probes this machine for the kernel features and programs that the swarm's networks need. */
@@ -63,6 +64,7 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
     ownAddressFinding(stateDir).catch(unchecked('node-address', 'node address')),
   ]).then((findings) => findings.flat());
 
+/** Runs a probe, which resolves with the text for a passed check. If it rejects, the finding gets `verdict`, unless it is inconclusive. */
 async function probeFinding(
   check: Check,
   probe: () => Promise<string>,
@@ -96,6 +98,7 @@ function exampleRules(hasIpv6: boolean): string {
   };
   const underlay = { family: 'ip', port: 4_789 } as const;
   const shape: Shape = { bridges, vxlans, tunnel, rulesFrames: false, hasIpv6, underlay, mesh };
+  // Sample entries for the ruleset's maps and sets, as `FAMILY NAME KEY` and the value.
   const elements = Object.entries({
     'ip vip_services 10.0.0.2': 'goto vip_1',
     'ip vip_backends 10.0.0.2 . 0': '10.0.0.3',
@@ -206,6 +209,7 @@ async function ownAddressFinding(stateDir: string): Promise<Finding> {
   if (text === undefined) return { ...check, verdict: 'ok', said: 'none yet: not in a swarm' };
   const { advertiseHost: host, advertisesOwn } = parseJson(text) as NodeIdentity;
   if (isLocal(host, networkInterfaces())) return { ...check, verdict: 'ok', said: host };
+  // `advertisesOwn` is set if the machine had the address when it was chosen. Any other address is taken to be forwarded, as by NAT.
   if (advertisesOwn !== true)
     return { ...check, verdict: 'ok', said: `${host}, which is forwarded to this machine` };
   const said = `${host}, which this machine does not have now: other nodes cannot reach it`;

@@ -118,7 +118,11 @@ function dateOf(addr: string): Promise<number | undefined> {
   });
 }
 
-/** Checks the address ranges of this node's networks, and the connections to the other nodes on them. */
+/**
+ * Checks the address ranges of this node's networks, and the connections to the other nodes on them.
+ * @param self This node's ID.
+ * @param tablesDir Where the daemon stores a table for each network, with its nodes and services.
+ */
 export async function networkChecks(
   self: string,
   tablesDir: string,
@@ -130,6 +134,7 @@ export async function networkChecks(
   const nodes = new Map<string, NodeRow>();
   /** This node's own address on the ingress network, which other networks cannot reach. */
   let own: string | undefined;
+  /** The address at which this machine receives overlay traffic. */
   let ownAddr: string | undefined;
   let dataPort = 0;
   /** The nodes on encrypted networks, and whether each has WireGuard. */
@@ -151,9 +156,10 @@ export async function networkChecks(
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
       return { ...peer, isSilent: false, findings: [addressFamilyFinding(addr, ownAddr)] };
     const checks: Promise<Finding>[] = [];
+    // `mesh` is the peer's place in the routing mesh: its ingress address, and the index that determines its WireGuard tunnel address.
     if (mesh?.address && own)
       checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, own));
-    // this node's own lack of WireGuard has a finding of its own
+    // The tunnel is probed only if this node has WireGuard. If it does not, the check of this machine reports that.
     if (mesh && encrypted.has(id) && encrypted.get(self))
       checks.push(
         encrypted.get(id)
@@ -165,6 +171,7 @@ export async function networkChecks(
       probeTcp(addr, imagePort),
       ...checks,
     ]);
+    // The peer has responded to none of the probes.
     const isSilent =
       mtu.verdict === 'unknown' &&
       image === 'no response' &&

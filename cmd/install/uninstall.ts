@@ -128,6 +128,7 @@ async function removeContainers(engine: string): Promise<void> {
   }
 }
 
+/** The paths that may remain after an uninstall, each with its explanation. */
 const places = [
   [join(stateDir, 'node.json'), 'this host rejoins its swarm if natswarm is started again'],
   ['/etc/natswarm', 'settings'],
@@ -149,6 +150,7 @@ async function leftoverLines(engine: string): Promise<readonly string[]> {
     lines.unshift(
       `${ids.length} ${ids.length === 1 ? 'container' : 'containers'} of the swarm: docker rm --force $(docker ps --all --quiet --filter ${taskFilter})`,
     );
+  // The label marks the local bridge networks that implement the swarm's networks on this node.
   const networks = filtered('/networks', { label: [standInLabel] });
   if (ids !== undefined && (await get<readonly unknown[]>(engine, networks)).length > 0)
     lines.push(

@@ -155,6 +155,7 @@ async function taskNamed(
 ): Promise<LogTarget | undefined> {
   const [, service = '', slot = '', id] = /^([^.]+)\.(\w+)(?:\.(\w+)(?:@.+)?)?$/.exec(word) ?? [];
   const owner = services.find(({ Spec }) => Spec.Name === service);
+  // A global service's task has no slot number. Its name has the node's ID in that place, and its log label has 0.
   const found = (await tasksOf(client, owner ? [owner.ID] : [])).filter(
     (task) =>
       (slot === slotOf(task) || (id !== undefined && slot === '0' && !task.Slot)) &&

@@ -20,12 +20,13 @@ export class DeletedTasks {
   readonly #targets: readonly LogTarget[];
   readonly #untilMs: number;
   readonly #listed: ReadonlySet<string>;
-  /** Whether it ran within the period, for each task that has started or ended and is not deleted yet. */
+  /** By task ID, whether the task ran within the period. A task is entered when it starts or ends, and dropped when it is deleted. */
   readonly #ran = new Map<string, boolean>();
 
   /**
    * Starts a count for the period that ends at `untilMs`.
-   * @param listed The IDs of the tasks that the API lists. They include a kept failed task, although an event has reported its removal.
+   * @param listed The IDs of the tasks that the API still lists. They are not counted even if an event reports their removal, because the
+   * swarm keeps some failed tasks for their logs.
    */
   constructor(targets: readonly LogTarget[], untilMs: number, listed: ReadonlySet<string>) {
     this.#listed = listed;
@@ -46,6 +47,7 @@ export class DeletedTasks {
     const hasRun =
       state !== 'shutdown' || previousState === 'running' || previousState === 'starting';
     if (type === 'natswarm.task.removed') {
+      // A task without an earlier event counts if it was still running when it was deleted.
       if (this.#ran.get(id) ?? state === 'running')
         this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
       this.#ran.delete(id);
@@ -68,6 +70,7 @@ export function mayHaveLostTasks(
   unknown: { readonly from: number; readonly to: number },
 ): boolean {
   const from = Math.max(unknown.from, Date.parse(service.CreatedAt ?? '') + firstTasksMs);
+  // "Evidence" is the failed tasks that the swarm keeps for their logs. They outlive later tasks, so they would hide a deletion.
   return Map.groupBy(withoutEvidence(tasks), slotOf)
     .values()
     .map((slot) => Math.min(...slot.map(({ CreatedAt }) => Date.parse(CreatedAt))))

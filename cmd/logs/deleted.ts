@@ -21,6 +21,7 @@ export async function warnOfDeleted(
 ): Promise<void> {
   const client = new Client(host, timeoutSignal(searchMs));
   const deleted = new DeletedTasks(catalog.targets, until, new Set(catalog.tasks.keys()));
+  // The event history says nothing about the time before this, ms. For that part of the period, deletions are guessed from task ages.
   let unknownUntil = Number.POSITIVE_INFINITY;
   let isSearched = true;
   try {
@@ -40,6 +41,7 @@ export async function warnOfDeleted(
     .filter((service) => mayHaveLostTasks(service, catalog.tasksOf(service.ID), unknown))
     .map(({ Spec }) => Spec.Name)
     .filter((name) => !deleted.counts.has(name));
+  // A user who has named only individual tasks is not missing any others.
   if (guessed.length > 0 && catalog.targets.some(({ task }) => task === undefined))
     showWarning(
       `earlier tasks of ${listed(guessed, namesShown)} may have been deleted, with their logs.`,

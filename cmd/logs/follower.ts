@@ -18,7 +18,10 @@ import { type Catalog, hasEnded, hasLog, type LogTask } from './catalog.ts';
 import { type Format, labelOf, print } from './output.ts';
 import { chunksOf, type LogSource } from './source.ts';
 
-/** The `tail` of the first streams, in pieces (the engine splits long lines). The overlap covers the time until a node opens its log. */
+/**
+ * The `tail` of the first streams, in the engine's log entries ("pieces"; a long line has several). Starting that far back covers the
+ * lines that are written before a node has opened its log.
+ */
 const overlapPieces = 200;
 /** The shortest and the longest time between refreshes, ms. A running task becomes unhealthy without an event. */
 const refreshMs = { least: 250, most: 10_000 } as const;
@@ -41,6 +44,7 @@ export class Follower {
   readonly #catalog: Catalog;
   readonly #end = Promise.withResolvers<void>();
   readonly #stopping = new AbortController();
+  /** Reads the services and tasks again on request, one refresh at a time. */
   readonly #refreshes: Rounds<void>;
   readonly #reads = new Queue(poolSize);
   /** The open streams by service ID. */
@@ -51,6 +55,7 @@ export class Follower {
   #finished = new Set<string>();
   /** The IDs of the tasks whose failed health check was shown. */
   #checked = new Set<string>();
+  /** The recently deleted tasks by ID. */
   readonly #deleted = new Map<string, LogTask>();
   /** The IDs of the nodes that were reported as unreachable, and have sent nothing since. */
   readonly #unreachableNodes = new Set<string>();
@@ -94,6 +99,7 @@ export class Follower {
     work.catch(this.#end.reject);
   }
 
+  /** Refreshes the catalog after each task or service event, except those of services that are not selected. */
   async #watch(events: AsyncIterable<Buffer>): Promise<void> {
     this.#spawn(this.#refreshes.next());
     for await (const line of linesOf(chunksOf(events))) {
@@ -104,6 +110,7 @@ export class Follower {
     throw new Error('the connection to the daemon was lost');
   }
 
+  /** Refreshes the catalog periodically, and ends the command at the time of `--until`. */
   async #refreshUntil(until: number): Promise<void> {
     const { signal } = this.#stopping;
     // Wait an extra second, because the period's last lines may not be complete yet.
@@ -126,6 +133,7 @@ export class Follower {
     this.#checked = this.#checked.intersection(tasks);
     // Deleted tasks cannot be read again, so the stream of a service that is removed or scaled to zero is left to deliver their last lines.
     for (const { ID } of services) {
+      // "Evidence" is the failed tasks that the swarm keeps only for their logs.
       const isScaledDown =
         withoutEvidence(this.#catalog.tasksOf(ID)).length === 0 && !this.#isForTasks;
       if (!this.#isLive(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
@@ -151,6 +159,7 @@ export class Follower {
     return this.#catalog.tasksOf(serviceId).filter(({ ID }) => !this.#finished.has(ID));
   }
 
+  /** Starts to follow each service that has unread tasks. Ends the command if none is followed, and the selection cannot get new tasks. */
   #followServices(): void {
     const { services, targets, tasks } = this.#catalog;
     const unfinished = tasks.values().filter(({ ID }) => !this.#finished.has(ID));
@@ -186,6 +195,7 @@ export class Follower {
     this.#followServices();
   }
 
+  /** Opens a service's stream. If the user has selected just one of its tasks by ID, only that task's log is streamed. */
   async #open(serviceId: string, tail = Number.POSITIVE_INFINITY): Promise<Stream> {
     const closing = new AbortController();
     const [only, ...others] = this.#catalog.tasksOf(serviceId);
@@ -213,6 +223,7 @@ export class Follower {
     }
   }
 
+  /** Prints a log's new lines. A line of an unknown task causes a refresh, because its label needs the task. */
   async #relay(log: Lines | undefined): Promise<void> {
     const isNew = this.seen.filter();
     /** Tasks that were deleted before they could be listed. */

@@ -29,7 +29,8 @@ export interface PastOptions {
 
 /**
  * The lines that tasks have written so far, merged by time. A merge needs every log at once, but the daemon and SSH limit streams. So only
- * the newest tasks are streamed, and the others go through the spool. With `tail`, all do, because their lines must be counted first.
+ * the newest tasks are streamed, and the other logs are first read into a temporary buffer, the spool. With `--tail`, all logs are
+ * spooled, because their lines must be counted first.
  */
 export class PastLines implements AsyncIterable<readonly TaskLine[]> {
   /** Whether `tail` has left out lines. */
@@ -45,9 +46,11 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     const tasks = this.#options.tasks.filter(
       (task) => hasLog(task) && !source.stoppedBeforePeriod(task),
     );
+    // This takes the streamed tasks out of the list, which leaves those to spool.
     const streamed = Number.isFinite(tail) ? [] : tasks.splice(-streamsMax);
     await using spool = new Spool();
     const queue = new Queue(streamsMax);
+    // The output of failed health checks is merged in like a further log.
     const stored = await Promise.all([
       ...tasks.map((task) => queue.run(() => this.#store(task, spool))),
       ...this.#options.tasks
@@ -68,6 +71,8 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
   async #store(task: LogTask, spool: Spool): Promise<StoredLog> {
     const { source, tail } = this.#options;
     const hasEnd = Number.isFinite(source.period.until);
+    // The engine's tail counts pieces, not lines, so the request grows until it yields enough lines. With `--until`, the wanted lines
+    // may be anywhere in the log, so it is read from its start.
     for (let pieces = hasEnd ? Number.POSITIVE_INFINITY : tail + tailMargin; ; pieces *= 8) {
       let isWhole = true;
       const lines = this.#read(task, pieces, (count) => (isWhole = count < pieces));
@@ -76,6 +81,7 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     }
   }
 
+  /** Yields a task's lines within the period, from its last `tail` pieces. Calls `onEnd` only if the log was read to its end. */
   async *#read(
     task: LogTask,
     tail: number,
@@ -89,6 +95,7 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     if (source.unavailable.has(task.NodeID)) return fail(nodeUnavailableText(task.NodeID));
     const end = Number.isFinite(until) ? lineTimeAt(until + disorderMs) : undefined;
     const done = new AbortController();
+    // With `--follow`, a running task's incomplete last line is left out, because the following stream delivers it whole.
     const dropsUnfinished = seen !== undefined && !hasEnded(task);
     const log = await source.open({ of: task, tail, dropsUnfinished, signal: done.signal });
     if (log === undefined) {
@@ -118,6 +125,7 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     else fail(log.failure);
   }
 
+  /** Reports whether the task's lifetime overlaps the requested period, allowing for clock skew. */
   #mayHaveLines(task: LogTask): boolean {
     const { since, until } = this.#options.source.period;
     const isEarlier = hasEnded(task) && Date.parse(task.Status.Timestamp ?? '') < since - skewMs;

@@ -19,7 +19,8 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   const { since, until, tail = Number.POSITIVE_INFINITY } = flags;
   if (since && until && until <= since) throw new Error('--until must be later than --since');
   const client = new Client(await findHost(flags.host));
-  // Without a leader, this fails after one wait. Lists would come from the last known state, each after a wait of its own.
+  // This request for past events only checks that the swarm has a leader. Without one, it fails after a single wait, whereas each list
+  // request would wait too, and then return outdated state.
   const hasLeader = client.get(pastPath({ since: Date.now() }));
   const [catalog] = await Promise.all([Catalog.of(client, words), hasLeader]);
   await catalog.refresh();
@@ -40,7 +41,8 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   });
   const warn = (from: number): Promise<void> =>
     warnOfDeleted(client.host, catalog, { ...source.period, since: from });
-  // with a tail, the period begins at its first line
+  // Warns about deleted tasks whose lines are missing. If `--tail` cuts lines off, only the time since the first printed line matters, so
+  // that warning has to wait until the lines are printed.
   const warned = Number.isFinite(tail) ? undefined : warn(source.period.since);
   const first = await printPast(past, catalog, format);
   const from = past.isCut ? first : source.period.since;

@@ -24,6 +24,7 @@ export interface LogRequest {
   /** How many pieces to read from the end of each task's log. The engine splits long lines into several pieces. */
   readonly tail: number;
   readonly follow?: boolean;
+  /** Leaves out lines that are incomplete at the end of the log, because a later stream has them whole. */
   readonly dropsUnfinished?: boolean;
   readonly signal: AbortSignal;
 }

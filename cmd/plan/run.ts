@@ -17,6 +17,7 @@ import {
 import { showWarnings } from '../release/follow.ts';
 import { checkRelease, type Verdict } from './check.ts';
 
+// A plan has a row for each object, with a mark: `+` created, `~` changed, `-` removed, `!` refused, `?` unknown whether it would change.
 export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
   /** Secrets and configs get new content under their names. */
@@ -27,16 +28,18 @@ export interface PlanOptions extends StackDeployOptions {
   readonly isRelease?: boolean;
 }
 
-/** Resolves with what `docker stack deploy` would change, and sets the exit code. Rejects with its error. */
+/** Resolves with what `docker stack deploy` would change, or rejects with its error. Sets exit code 1 for a refusal, and 2 for changes. */
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
+  // Runs the docker CLI against a proxy that records its write requests, the steps, instead of applying them.
   const { steps, cliOutput } = await rehearse(daemon, stack, options);
   const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
   const request = options.isRelease ? withResolveImage(submission, options) : submission;
   const verdict = await checkRelease(daemon, request);
   const { refusal, warnings, secrets = [] } = verdict;
   const rows = await rowsOf(daemon, steps, options, verdict);
-  // `docker stack deploy` refuses the secrets that a release keeps.
+  // `kept` means that the project has a value which `natswarm secret update` has since replaced. `natswarm deploy` keeps the newer value
+  // and warns. `docker stack deploy` refuses such a secret, so it gets a `!` row instead.
   const unchangedSecrets = [...secrets].filter(
     ([, change]) => change === 'kept' && options.renewsContents,
   );
@@ -84,6 +87,7 @@ async function rowsOf(
   const networks = new Map(all.map(({ Name = '', Id = '' }) => [Name, Id]));
   const rows: PlanRow[] = [];
   for (const step of steps) {
+    // `word` is the ID or name in the request's URL. It is empty for a request that creates the object.
     const found = step.word === '' ? undefined : await readObject(`/${step.noun}s/${step.word}`);
     const object = found as ApiObject | undefined;
     if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;

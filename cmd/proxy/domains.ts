@@ -36,11 +36,13 @@ export function settledDomains(
     });
     const now = Date.now();
     const routes = domains.flatMap(({ Routes }) => Routes);
+    // `Waiting` says what a pending route waits for. `MayPass` marks an error that goes away if the application is only slow to start.
     const isAwaited = ({ Waiting, MayPass }: (typeof routes)[number]): boolean =>
       now - start < tasksLimitMs && Boolean(Waiting ?? MayPass);
     const waiting = routes.find(isAwaited);
     const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
     if (!routes.some((route) => route.Error && !isAwaited(route))) errorFreeAt = now;
+    // A lasting error ends the wait, and the caller reports it. Returning undefined polls again.
     if (now - errorFreeAt >= waitMs.error) return domains;
     const hasError = errorFreeAt < now;
     if (hasError) return undefined;
@@ -74,6 +76,7 @@ export const siteLines = async (api: StackApi): Promise<readonly string[]> => [
 /** Waits for a stack's domains to settle, and returns lines with their URLs or problems. Rejects if a route reaches no task. */
 export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
   const domains = await settledDomains(() => domainsOfStack(api), limitMs);
+  // The services with a route that has failed or is still waiting.
   const dead = new Map(
     domains.flatMap(({ Routes }) =>
       Routes.flatMap(({ Service, Error: error, Waiting: text = error }): NamedProgress[] =>

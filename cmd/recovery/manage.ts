@@ -64,11 +64,12 @@ export async function backUp(options: RecoveryOptions): Promise<string> {
 }
 
 async function untilBackedUp(client: Client): Promise<string> {
-  // a frequent schedule may begin the next run before the last backup has ended
+  // Backups that were seen finished are remembered, because a frequent schedule may restart one before the slowest has finished.
   const done = new Set<string>();
   const ended = await pollUntilResult(
     () => client.call('recovery.status', {}),
     (now) => {
+      // The jobs of the requested backup have not begun yet.
       if (now.Requested) return undefined;
       for (const { Kind, Name, Running, Status } of now.Backups)
         if (!Running || Status === 'overdue') done.add(`${Kind} ${Name}`);

@@ -25,6 +25,7 @@ export function showWarnings(cliOutput: string, warnings: readonly string[] = []
   );
 }
 
+/** Reports whether a request is too large to be stored as a release, which is a single transaction of the swarm's state. */
 export const exceedsRelease = (request: object): boolean =>
   Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax;
 
@@ -71,6 +72,7 @@ export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): 
     const { Outcome, Failure, Undone, Waiting } = release;
     const failure = async (summary: string): Promise<Error> =>
       new Error([summary, ...(await aftermathOf(api, release))].join('\n'));
+    // The failure is reported once. If a rollback follows, `Undone` lists its steps and errors, and the loop goes on to show them.
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
       if (Outcome === 'failed' && !Undone) throw await failure(report);

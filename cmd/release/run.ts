@@ -112,7 +112,8 @@ export async function rollback(
   const call = retryingCall(api, timeout);
   const request = {
     id: stack,
-    // With a number, a rollback that has nothing to undo would reset the scale.
+    // The previewed release is named, so that exactly that one is restored. If the preview shows no changes, the user's argument is
+    // passed on instead, because naming a release would also reset the services' replica counts.
     to: plan.Changes.length > 0 ? plan.Restores : to,
     ignoreImages,
     detach,

@@ -67,6 +67,7 @@ export function draw(
   const tasks = selection === undefined ? taskRows(usage) : [];
   // two empty lines and two lines of titles
   const rest = Math.max(0, maxLines - top.length - 4);
+  // The nodes get up to half of the lines, and any that the second table does not need.
   const forNodes = Math.min(nodes.length, Math.max(Math.ceil(rest / 2), rest - rows.length));
   const lines = [
     ...top,
@@ -143,6 +144,7 @@ function table(
   const widths = titles.map((_, i) =>
     cells.reduce((most, row) => Math.max(most, widthOf(row[i] ?? '')), 0),
   );
+  // Only the first column, the names, shrinks to fit the terminal.
   const [first = 0, ...others] = widths;
   const excess = Math.max(0, (others.at(-1) ?? 0) - lastWidthMax);
   const needed = others.reduce((sum, width) => sum + gap.length + width, 0) - excess;

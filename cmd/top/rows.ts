@@ -31,6 +31,10 @@ const unknownUsage = [unknown, unknown] as const;
 
 export const nodeTitles = ['NODE', 'STATE', 'CPU', 'MEMORY', 'DISK', 'TASKS'] as const;
 
+/**
+ * Returns a row for each node, with its load and its running and desired tasks. `cells` describes the tasks in parallel arrays: each
+ * index has a state, and positions in `nodes` and `services`. An unused index has the service -1.
+ */
 export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
   const tasks = nodes.map((): Tasks => ({ running: 0, wanted: 0 }));
   cells.node.forEach((node, cell) => {
@@ -85,6 +89,7 @@ export const serviceTitles = [
 export function serviceRows({ services, cells }: State, usage?: UsageOverview): readonly Row[] {
   const sums = new Map(usage?.services.map((sum) => [sum.name, sum]));
   const running = countRunning(cells);
+  // Counts each service's running and starting tasks, which are those that hold a reservation.
   const placed = services.map(() => 0);
   cells.service.forEach((service, cell) => {
     const state = cells.state[cell] ?? cellState.waits;

@@ -10,6 +10,7 @@ import { recordNameOf } from '../../domain/orchestration/volume-placement/direct
 import { type Accepted, accepted, followTransfer } from '../../workflows/volume/follow.ts';
 import type { VolumeOptions } from './options.ts';
 
+/** Requests a volume's tar archive, or uploads one if `upload` is given. Rejects with the daemon's error. */
 export async function openArchive(
   client: Client,
   name: string,
@@ -37,6 +38,7 @@ export async function* withByteProgress(
   }
 }
 
+/** Uploads a tar archive into a volume, and waits until it is in place. `implicit` marks an import by a deploy, not by a user's command. */
 export async function importArchive(
   client: Client,
   name: string,

@@ -18,6 +18,7 @@ export async function showSnapshot(
   const request = { id: source, secret, ...(prefix !== '' && { all: true }) };
   const listed = await client.call('volume.snapshots', request).catch(() => []);
   const matching = listed.filter(({ ID }) => ID.startsWith(prefix));
+  // A repository may hold several backup histories of one name. A restore from the volume's own backups prefers its current history.
   const chosen = matching.findLast(({ Current }) => Current && source === name) ?? matching.at(-1);
   if (chosen !== undefined) progress(snapshotText(source, chosen));
 }

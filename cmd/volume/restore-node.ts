@@ -27,6 +27,7 @@ export async function restoreNode(
   from: string,
   options: VolumeOptions,
 ): Promise<string> {
+  // A home is the copy that holds a volume's data. It may be `missing` from its node, or `abandoned` by tasks that continued elsewhere.
   const isLost = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
     [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
   const all = await client.call('volume.list', {});
@@ -34,7 +35,9 @@ export async function restoreNode(
     all.filter((one) => !one.Orphaned && one.Copies.some(isLost)).map((one) => [one.ID, one]),
   );
   const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isLost));
+  // Rejects if there is no such node.
   if (volumes.size === 0) await client.get(`/nodes/${encodeURIComponent(from)}`);
+  // If the node is up and has its data, this shows what a restore would replace, and refuses without `--overwrite`.
   if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite) {
     for (const { ID, Copies } of volumes.values()) {
       for (const { Size, State } of Copies.filter(isLost))
@@ -51,6 +54,7 @@ export async function restoreNode(
   const { Enabled } = await client.call('recovery.status', {}).catch(() => ({ Enabled: false }));
   if (Enabled)
     await restoreImages(client).catch((error: unknown) => failures.push(errorText(error)));
+  // Volumes that share a service or a backup job form a group, which is restored to one node.
   const tiesOf = (name: string): readonly string[] => {
     const { Copies = [], BackupJob = [] } = volumes.get(name) ?? {};
     return [BackupJob, ...Copies.map(({ Users }) => Users)].flat();
@@ -86,6 +90,7 @@ async function restoreGroup(
     ),
   );
   let targets = candidates;
+  // Volumes that are backed up together get snapshots of the same run, so that their data is consistent.
   for (const [i, snapshot] of latestTogether(lists).entries()) {
     const volume = group[i] as LocalVolume;
     if (snapshot === undefined) continue;
@@ -98,6 +103,7 @@ async function restoreGroup(
           await beginRestore(client, volume, request, targets),
         ),
       );
+      // The rest of the group must follow to the same node.
       targets = [home?.NodeID ?? ''];
       const time = snapshot.Time.slice(0, 19).replace('T', ' ');
       process.stdout.write(

@@ -54,6 +54,7 @@ const commands = {
       });
       return outcome('Restored', await followTransfer(client, name, id));
     } catch (error) {
+      // The swarm may have refused to overwrite data. The snapshot's size and age help the user to decide on `--overwrite`.
       if (!overwrite && !isLeaderless(error)) await showSnapshot(client, name, options);
       throw error;
     }
@@ -64,10 +65,12 @@ const commands = {
   },
   async adopt(client, name, { node, copy }) {
     const id = await changeVolume(client, 'volume.adopt', { id: name, node, copy });
+    // The response is the volume's own ID, or the ID of a transfer if the adoption needs one.
     if (id !== recordNameOf(name)) await followTransfer(client, name, id);
     return `The home of ${name} is ${node}.`;
   },
   async release(client, name, { node, force }) {
+    // Rejects an unknown volume before the prompt.
     await client.call('volume.get', { id: name });
     if (
       !force &&

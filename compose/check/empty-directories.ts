@@ -49,6 +49,7 @@ interface Origin {
   readonly path: string;
   readonly hostname: string;
   readonly isHere: boolean;
+  /** The swarm's record of the directory, if it tracks it. */
   readonly record?: LocalVolume;
   /** A deployed service mounts it, so it cannot be released. */
   readonly isInUse: boolean;
@@ -127,6 +128,8 @@ function projectMounts(
     .filter(({ method }) => method === 'none')
     .map(({ path }) => resolve(projectDir, path.replaceAll('$$', '$')));
   const placeOf = (mount: ComposeMount): Pick<ProjectMount, 'path' | 'inProject'> | undefined => {
+    // The translation adds these fields to a pinned service's mounts: the source relative to the project, and whether the source is a path
+    // on the pinned node that need not exist on this machine.
     const inProject = mount['x-project-path'];
     if (inProject !== undefined)
       return mount['x-on-pinned-node'] ? undefined : { path: pathOfMount(mount), inProject };
@@ -179,6 +182,7 @@ function originsOf(
   const [change] = changedMounts(deployedMounts(deployed), [
     { Source: mount.path, Target: mount.target },
   ]);
+  // Rule 1: the deployed service mounts another directory at this target.
   if (deployed && change?.from.startsWith('/')) return mountedOrigins(change.from, deployed, swarm);
 
   const { stack, services, tracked, here } = swarm;
@@ -190,6 +194,8 @@ function originsOf(
   return tracked.flatMap((record) => {
     const homes = record.Copies.filter(({ State }) => State === 'live');
     const isSamePath = record.Path === mount.path;
+    // The same path falls under rule 3, unless its data is on this node. Another path falls under rule 2, unless the stack already mounts
+    // the new one.
     if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
     if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
     const fitting = homes.filter(({ Users, FormerUsers = [], Available }) => {

@@ -6,6 +6,7 @@ import type { StackApi } from '../stack-api.ts';
 import type { ComposeProject } from '../translate/stack-file.ts';
 import type { DeployTarget } from '../translate/stateful.ts';
 
+/** Returns the volume names and paths that the deployed services mount. */
 const mountedBy = (services: PreDeployState['services']): readonly string[] =>
   services
     .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])

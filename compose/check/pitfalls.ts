@@ -81,12 +81,14 @@ export function noteContainerNames(
   const { environment, command, entrypoint, healthcheck } = service;
   const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
   const given = namesKnownTo(service, services);
+  // Looks at each word that could be a host name. A word after a single slash is part of a path, and is skipped.
   for (const word of new Set(
     texts
       .flat()
       .join(' ')
       .match(/(?<![\w.-]|[^/]\/)[\w.-]+/g),
   )) {
+    // Splits `shop-db-1`, or `shop-db-1.shop_default`, into the container name, its part `shop-db`, and the replica number.
     const [, name, head = '', number] =
       /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
     if (given.some((one) => one?.toLowerCase() === name) || name === undefined) continue;

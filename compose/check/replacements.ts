@@ -24,7 +24,10 @@ interface StackService {
   readonly secrets?: readonly FileUse[];
 }
 
-/** A dummy mount that affects no placement. The placement forecast covers only tasks with a mount, and names it for those it can place. */
+/**
+ * A dummy mount that affects no placement. The leader's placement preview covers only tasks with a mount, so each spec gets this one.
+ * For a task that can be placed, the preview's `reason` ends with the mount's source.
+ */
 const probeMount = {
   Type: 'bind',
   Source: '/dev/null',
@@ -67,7 +70,7 @@ export async function refuseUnplaceable(
     );
 }
 
-/** Describes the difference to the deployed service that may stem from an earlier release, if there is one. */
+/** Describes a difference from the deployed service that may be one of the corrections listed at the top, or returns undefined. */
 function correctionOf({ Spec }: ApiService, service: StackService): string | undefined {
   const { Labels: labels, Configs, Secrets } = Spec.TaskTemplate.ContainerSpec ?? {};
   if (devicesOf(labels ?? {}).length === 0 && devicesOf(service.labels).length > 0)

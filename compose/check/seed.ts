@@ -40,7 +40,7 @@ const isContent = ({ separate = [] }: Source, path: string): boolean =>
 const trackedContent = async (source: Source): Promise<FileIds> =>
   new Map([...(await trackedFiles(source.dir))].filter(([path]) => isContent(source, path)));
 
-/** Computes the seed of the directory's present files. Rejects if Git cannot list them. */
+/** Computes the seed of the directory's present files, or undefined if it is left to a later deploy. Rejects if Git cannot list them. */
 export async function seedOf(source: Source): Promise<Seed | undefined> {
   const tracked = await trackedContent(source);
   if (tracked.size > limits.seedFilesMax) return [fingerprintOfAll(tracked)];
@@ -48,7 +48,7 @@ export async function seedOf(source: Source): Promise<Seed | undefined> {
     isContent(source, path),
   );
   const freeSlots = limits.seedFilesMax - tracked.size;
-  // The first commit of a large directory would count as a change, so the seed waits for it.
+  // Nothing is committed yet, and not all files fit into the seed. The first commit would make the unlisted ones look like changes.
   if (tracked.size === 0 && untracked.length > freeSlots) return undefined;
   const others = await presentIds(source.dir, untracked.slice(0, freeSlots));
   return [
@@ -71,6 +71,7 @@ export async function changesSince(seed: Seed, source: Source): Promise<readonly
     const present = new Set(Array.from(paths, hash));
     return pathHashes.filter((one) => !present.has(one));
   };
+  // Characters 1 to 7 of a fingerprint are the hash of the path.
   const recorded = seed.filter((one) => one.startsWith('t')).map((one) => one.slice(1, 8));
   const gone = without(recorded, [...tracked.keys(), ...(source.separate ?? [])]);
   // After `git rm --cached`, a file is untracked, but not deleted.

@@ -65,6 +65,7 @@ export async function checkSeeds(
     const { name, dir, isExcluded } = volume;
     const isFilled = hasHome(tracked, name);
     const recorded = isFilled ? surveyed.find(({ ID }) => ID === name)?.Seed : undefined;
+    // The volume is new, or was filled without a seed. Either way, the directory's present files become its seed.
     if (recorded === undefined) {
       const startsEmpty = !isFilled && !existsSync(dir);
       const seed = startsEmpty ? [] : await seedOf(volume).catch(() => undefined);

@@ -48,6 +48,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
     const earlier = written.filter(
       ({ Source }) => !mounts.some((mount) => mount.Source === Source),
     );
+    // The first kind of warning: another volume is mounted at the same target, and no node has data for it yet.
     const changes = changedMounts(earlier, mounts);
     const changedWarnings = changes
       .filter(({ to }) => !hasHome(tracked, to))
@@ -55,6 +56,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
         const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
         return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
       });
+    // The second kind: a volume is no longer mounted at all. For a service that is not deployed, the swarm's record of former users tells.
     const unmounted = (deployed ? earlier : volumesBeforeRemoval(own, mounts, swarm))
       .filter(({ Source }) => !changes.some(({ from }) => from === Source))
       .flatMap(({ Source }) =>
@@ -103,7 +105,10 @@ function anonymousVolumesOf(
     .filter(({ Source }) => liveCopiesOf(tracked, Source).length > 0);
 }
 
-/** Returns the named volumes that a removed service has used, unless it returns only to volumes that have data. */
+/**
+ * Returns the named volumes that a service used before it was removed, as by `docker stack rm`, and does not mount now. Returns none if
+ * all the volumes that it does mount have data.
+ */
 function volumesBeforeRemoval(
   service: string,
   mounts: readonly NamedMount[],

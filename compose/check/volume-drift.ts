@@ -47,6 +47,7 @@ export async function deviceChanges(
     },
   );
   const names = volumes.flatMap(({ name }) => (isTemplate(name) ? [] : name));
+  // Queries the nodes for these volumes. `true` also requests each copy's device and file server address.
   const surveyed = await api.survey(names, true);
   return volumes.flatMap(({ key, name, options }) => {
     const configs = mounts.get(name)?.map((one) => one.VolumeOptions?.DriverConfig) ?? [];

@@ -52,7 +52,7 @@ export function ownerWarnings(
       ([other, one]) => service.depends_on?.[other] !== undefined && uidOf(one) === undefined,
     );
     if (uid === undefined || mayBePrepared) return [];
-    // A new owner would lock the other users out.
+    // If services with different users write to the volume, `chown` would lock the others out.
     const change = uids.size > 1 ? 'chmod -R a+rwX' : `chown -R ${uid}`;
     return mountsOf(service).flatMap((mount) => {
       const { subpath = '' } = mount.volume ?? {};

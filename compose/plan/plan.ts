@@ -18,7 +18,7 @@ import { serviceChange } from './service-change.ts';
 import { userMessage } from '../../client/user-message.ts';
 
 export interface PlanRow {
-  /** `!`: the daemon would refuse it. `?`: it is unknown whether it would change. */
+  /** `+`: created. `~`: changed. `-`: removed. `!`: the daemon would refuse it. `?`: it is unknown whether it would change. */
   readonly mark: '+' | '~' | '-' | '!' | '?';
   readonly text: string;
   readonly details: readonly string[];
@@ -48,6 +48,7 @@ export function planRow(
 ): PlanRow | undefined {
   const { noun, verb, word, body } = step;
   const given = (body ?? {}) as { readonly Name?: string };
+  // `word` is the ID or name in the request's URL.
   const name = given.Name ?? found?.Spec?.Name ?? found?.Name ?? word;
   const row = (mark: PlanRow['mark'], more = '', details: readonly string[] = []): PlanRow => ({
     mark,
@@ -63,6 +64,7 @@ export function planRow(
         ? withImage(body, image)
         : withPreservedDigest(body, found?.Spec)?.spec;
       const spec = specOf(resolved ?? body, step.apiVersion, networks);
+      // These are the daemon's own validations. They are called for their errors, which become a `!` row below.
       checkServiceSpec(spec, before);
       checkServiceLabelNames(spec, before);
       checkHttpLabels(spec.Labels);
@@ -78,6 +80,7 @@ export function planRow(
     }
   }
   if (verb === 'create') return row('+');
+  // What remains is an update of a secret or config.
   const { Labels, Data } = body as NonNullable<ApiObject['Spec']>;
   // The API never shows a secret's data, so only the manager can compare it. A secret with a driver has none.
   const content = noun === 'secret' && Data ? secrets?.get(name) : shownContentChange(found, Data);
@@ -92,6 +95,7 @@ export function planRow(
   return hasOtherLabels ? row('~', ': labels') : undefined;
 }
 
+/** Compares new content with the content that the API shows, as it does for a config. Content that it does not show counts as unchanged. */
 const shownContentChange = (
   found: ApiObject | undefined,
   data: string | undefined,

@@ -33,6 +33,7 @@ function effectOf(before: ServiceSpec, after: ServiceSpec): string {
     return runsAnew(after) ? 'the job runs again' : 'takes effect on the next scheduled run';
   const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = before;
   const task = { spec, serviceLabels, ...(endpoint && { endpoint }) };
+  // `placement` is set if the placement settings differ, and `rest` if anything else about the tasks does.
   const { rest, placement } = specDifference({ spec: after }, task);
   if (rest) return 'its tasks are replaced';
   return placement ? 'tasks on nodes that no longer fit are replaced' : 'its tasks keep running';

@@ -86,6 +86,7 @@ export async function readProject(
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
+  // Compose drops the secrets that only the proxy's route labels name, because it takes them for unused. A further run recovers them.
   if (routeSecretsIn(project).length > 0) {
     const read = async (...args: readonly string[]): Promise<ComposeProject | undefined> => {
       const outcome = await run(compose, [...common, ...args], { input });
@@ -104,7 +105,8 @@ export async function readProject(
   }
   const variables = variablesOf(project);
   if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
-  // Compose does not print these values, but it fills them into any file of the same folder
+  // Compose does not print the values of the variables that secrets and configs name in `environment`. To get them by Compose's own rules,
+  // it is given a dummy file that interpolates each one, with the same project directory and environment files.
   const valuesFile = join(scratchDir, 'values.json');
   const texts = variables.map((one) => [one, `\${${one}?a secret or config needs it}`]);
   const valuesProject = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };

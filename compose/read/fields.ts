@@ -8,7 +8,7 @@ export type Field =
   | 'translated'
   /** Has no effect on containers in Compose either. */
   | 'idle'
-  /** Left out. The text says what happens instead. */
+  /** Left out. The text says what happens instead. A `remark` needs no action from the user. */
   | { readonly instead: string; readonly kind?: 'remark' };
 
 /** The fields of one section of a Compose file, grouped by their treatment. The strings are space-separated lists of field names. */
@@ -17,6 +17,7 @@ interface Place {
   readonly merged?: string;
   readonly translated?: string;
   readonly idle?: string;
+  /** Ignored fields that get a warning, each with its text. */
   readonly instead?: Readonly<Record<string, string>>;
   /** Ignored fields that need no action, each with its explanation. */
   readonly remarks?: Readonly<Record<string, string>>;

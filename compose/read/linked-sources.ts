@@ -53,10 +53,12 @@ export function withKnownSources(
   );
   const volumes = service.volumes?.map((mount) => {
     const given = pathOfMount(mount);
+    // Only a pinned service's project directory on this machine is considered. `x-on-pinned-node` marks a source that need not exist here.
     const isHere = mount['x-project-path'] !== undefined && !mount['x-on-pinned-node'];
     if (!isHere) return mount;
     const real = resolvedPath(given, []);
     const same = known.find((one) => isWithin(real, one.real));
+    // The mount stays if it leads to no tracked directory, already uses the tracked path, or is deployed with this source.
     if (same === undefined || isWithin(given, same.path) || present.includes(given)) return mount;
     // A real path is left alone, because the tracked link may later point elsewhere.
     if (real === given) return mount;

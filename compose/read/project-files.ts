@@ -44,6 +44,7 @@ export function isBound(
   );
 }
 
+/** Doubles each dollar sign, so that a stack file does not interpolate it. */
 export const escaped = (text: string): string => text.replaceAll('$', () => '$$');
 
 /** Returns the mode in octal, without the write bits of group and others, which depend on the umask of the checkout. */
@@ -70,6 +71,7 @@ export function withFiles(
   for (const { path, target, stats } of files) {
     const inProject = pathWithin(projectDir, { type: 'bind', source: escaped(path) });
     const hash = createHash('sha256').update(`${stack}/${inProject}`).digest('hex');
+    // The name has at most 63 characters. The hash keeps files with the same base name apart, and is the same in every checkout.
     const name = `${`${stack}_${basename(path)}`.replaceAll(/[^\w-]/g, '-').slice(0, 54)}-${hash.slice(0, 8)}`;
     const kind = isPublic(stats) ? 'configs' : 'secrets';
     // the swarm refuses empty content, but not a template that yields nothing
@@ -98,6 +100,7 @@ export function filesOf(
 ): FilesToSend {
   const root = pathOfMount(mount);
   const files: ProjectFile[] = [];
+  // The loop also visits the entries that it appends, and so walks the whole tree.
   const open = [root];
   for (const path of open) {
     if (open.length > sentMax.files * 2)

@@ -39,6 +39,7 @@ export async function applyStack(
 ): Promise<readonly string[]> {
   const { send, removeFiles, interruption, detach, rollbackOnFailure, printLine, warn } = options;
   const { stack } = api;
+  // The snapshot exists only with `--rollback-on-failure`, so its presence stands for that flag below.
   const before = rollbackOnFailure === true ? await snapshotStack(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
   const parts = partsOf(content, await routeTakers(api, content));
@@ -46,6 +47,7 @@ export async function applyStack(
   try {
     interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
     const secrets = await renewContents(api, content, before !== undefined, warn);
+    // While a rollback is possible, a pruned service is only stopped. It is removed at the end, once the deploy has succeeded.
     const prune = (service: ApiService): Promise<void> =>
       before === undefined ? remove(api, service, options) : suspend(api, service);
     // Services with routes are pruned last, so that a route always has a service. Those with ports go first, to free the ports.

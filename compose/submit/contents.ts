@@ -29,6 +29,7 @@ export async function renewContents(
       // With `noRoll`, only this deploy's services get the new content, in one update together with their other changes.
       const request = { spec: { Name: name, Data }, noRoll: true, keep, deploy: true };
       const { Kept } = await api.call(rotations[noun], request);
+      // `Kept` means that the file has a value which `natswarm secret update` has since replaced, so the swarm keeps the newer one.
       if (!Kept) continue;
       warn(rotatedSecretWarning(String(name)));
       secrets[key] = { name, external: true };

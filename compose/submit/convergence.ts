@@ -34,6 +34,7 @@ export async function waitForConvergence(
     narrator.show(all);
     const open = all.filter(([, { state }]) => state !== 'done');
     const failed = open.filter(([, { state }]) => state === 'failed');
+    // A deploy fails with its first failed service. A rollback goes on until no other service is still converging.
     const hasFailed = failed.length > 0 && (!goal.isRollback || failed.length === open.length);
     const now = hasFailed ? 'failed' : open.length === 0 ? 'done' : 'waiting';
     if (now !== result) since = Date.now();

@@ -37,6 +37,7 @@ function ownTasks(
   return ended.length > 0 ? ended : own;
 }
 
+/** Returns the services that this one waits for: its dependencies, its pre-update job, a sidecar's owner, and those in `volumes_from`. */
 const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string | undefined)[] => [
   ...startsAfter(Labels),
   jobBefore(Labels),
@@ -94,10 +95,13 @@ export async function failureReport(
   const serviceOf = (name: string) => known.find(({ Spec }) => Spec.Name === name);
   const isListed = (name: string | undefined): boolean =>
     services.some(([one]) => one === name || one === `${api.stack}_${name}`);
+  // Reports whether `peer` is a failing member of the same replicated database (a "quorum") that the deploy has already given new tasks.
   const hasTriedFirst = (peer: Service, { Spec }: Service): boolean =>
     isListed(peer.Spec.Name) &&
     quorumOf(peer.Spec) === quorumOf(Spec) &&
     ownTasks(peer, tasks).length > 0;
+  // A service is blocked if it only waits for another failing one: as a database member whose turn has not come, or because it needs that
+  // service and none of its own new tasks has got past scheduling.
   const isBlocked = ([name]: NamedProgress): boolean => {
     const service = serviceOf(name);
     if (service && isMemberSpec(service.Spec) && ownTasks(service, tasks).length === 0)
@@ -129,6 +133,7 @@ export async function failureReport(
     tasks.some(
       ({ ServiceID, Status }) => ServiceID === serviceOf(name)?.ID && Status.State === 'starting',
     );
+  // Finds a blocked service whose dependency is still starting. If the dependency needs that service to become healthy, both wait forever.
   const [waiting] =
     services.find(
       (one) =>

@@ -23,6 +23,7 @@ export function partsOf(stack: Fields, takers: readonly string[] = []): readonly
     .map((part) => ({ ...stack, services: Object.fromEntries(part) }));
 }
 
+/** Returns the HTTP routes in a service's labels, each as its host followed by its path. */
 const claimsIn = (labels: Labels | null | undefined): readonly string[] =>
   (httpRoutesOf(labels) ?? []).flatMap(({ hosts, path }) => hosts.map((host) => host + path));
 

@@ -68,7 +68,7 @@ export async function rollBack(
       (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
     );
   const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
-  // services that hold ports come first: the others may need those back
+  // New services are removed first, and then those that hold ports are restored, because the remaining ones may need those ports back.
   const rank = ({ ID, Spec }: ApiService): number =>
     !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
   for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
@@ -83,6 +83,7 @@ export async function rollBack(
     for (const object of await api.list<ApiObject>(noun)) {
       const Name = nameOf(object);
       const id = before.others.get(`${noun}/${Name}`);
+      // A secret or config with another ID has got new content. This request makes the old version current again, and updates no service.
       const request = { spec: { Name }, noRoll: true, restore: id, deploy: true };
       if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
       else if (id === idOf(object)) continue;

@@ -19,7 +19,11 @@ export const dockerAt = ({ url, tls, tunnel }: Omit<DaemonHost, 'from'>): NodeJS
   DOCKER_CERT_PATH: tls?.dir,
 });
 
-/** Runs `docker stack deploy` and resolves with its warnings. It has its own process group, so that Ctrl+C does not interrupt it. */
+/**
+ * Runs `docker stack deploy` and resolves with its warnings. It has its own process group, so that Ctrl+C does not interrupt it.
+ * @param stdout `inherit` shows the CLI's output and the progress of registry lookups, and `progress` only the latter. `ignore`, for a
+ * plan, writes nothing to standard output.
+ */
 export async function stackDeploy(
   host: Omit<DaemonHost, 'from'>,
   stack: string,

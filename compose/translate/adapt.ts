@@ -84,19 +84,24 @@ export async function adaptProject(
     networks,
     isTrafficEncrypted: swarm.TrafficEncrypted === true,
   });
+  // The node that this command runs on, or undefined if the daemon is remote.
   const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
+  // Each `with…` step returns a changed project. First, ports get default addresses, and existing volumes keep their deployed devices.
   const bound = await withEngineAddresses(api, given, services);
   const plain = withVolumesFrom(withDefaultAddresses(withDeployedDevices(bound, devices)), target);
+  // Bind mounts of project paths become volumes, configs and secrets where the nodes lack the project directory.
   const portable = withPortableMounts(withDeployedExternals(plain, target), {
     ...target,
     isRemote: options.clientDirs.length > 0,
     keepsNewBinds: allowUnsafe,
     volumes: new Set(tracked.map(({ ID }) => ID)),
   });
+  // Constraints and labels keep services with their data, and labels stand in for the Compose fields that stack files lack.
   const placed = withFieldsLabelled(withDataPlaced(portable.project, target), target);
   const known = knownDirectories(tracked, stack, here?.ID);
+  // These steps make each service behave as under Compose. They take the deployed service into account, to keep its present settings.
   const completed = mapped(placed.services ?? {}, (service, name) => {
     const deployed = deployedAs(target, name);
     const named = withOwnName(service, deployed);
@@ -106,6 +111,7 @@ export async function adaptProject(
   });
   const project = { ...placed, services: withDirectoriesListed(completed, projectDir) };
   if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
+  // The project is complete. The rest checks it against the swarm's present state.
   const resolve = (path: string): string =>
     here && isAbsolute(path) ? resolvedPath(path, known) : path;
   const before = { ...target, tracked, resolve, holdsNothing };

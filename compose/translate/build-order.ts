@@ -54,6 +54,7 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
         /\$\$?\{?(\w+)\}?/g,
         (_, name: string) => build.args?.[name] ?? args.get(name) ?? '',
       );
+  // The names that are not images: the additional contexts, and the stages so far.
   const named = Object.keys(build.additional_contexts ?? {}).map(shortImageName);
   const used: string[] = [];
   for (const line of dockerfileOf(build).split('\n')) {
@@ -62,6 +63,7 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
     const [name = '', value] = first.split('=');
     if (/^ARG$/i.test(instruction) && value !== undefined) args.set(name, expanded(value));
     const isFrom = /^FROM$/i.test(instruction);
+    // A `FROM` after the target stage begins the part that is not built.
     if (isFrom && build.target !== undefined && named.includes(shortImageName(build.target))) break;
     const source = isFrom ? first : /[-,=]from=([^\s,]+)/.exec(line)?.[1];
     if (source === undefined || instruction.startsWith('#')) continue;

@@ -35,6 +35,7 @@ export async function buildImages(api: StackApi, input: BuildInput): Promise<rea
   const builds: Build[] = [];
   for (const round of buildRounds(buildTargets(input.project))) {
     const built = await buildTogether(api, input, round);
+    // The bases are checked after the build, so that a tag which moved while it ran is noticed too.
     const bases = new Set(round.flatMap((target) => target.bases));
     await Promise.all(Array.from(bases, (base) => requireOwnBase(api, base, builds)));
     builds.push(...built);

@@ -20,6 +20,7 @@ import type { ComposeService, ComposeServices } from './service.ts';
 const isListable = (path: string): boolean =>
   isTrackable(path) && !path.includes(',') && !isSystemPath(realPath(path));
 const sourceOf = ({ source = '' }: ComposeMount): string => cleanPath(source);
+/** Returns a pinned service's mounts of project paths. An earlier step gave them `x-project-path`, the source relative to the project. */
 const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount[] =>
   volumes.filter((mount) => mount['x-project-path'] !== undefined);
 
@@ -42,6 +43,7 @@ export function withDirectoriesListed(
   projectDir: string,
 ): ComposeServices {
   const own = mapped(services, (service) => ownEntries(service, projectDir));
+  // An entry `PATH=none` in any service excludes that directory from tracking and backups.
   const excluded = Object.values(own)
     .flat()
     .flatMap(({ path, method }) => (method === 'none' ? path : []));
@@ -63,6 +65,7 @@ export function withDirectoriesListed(
       .flatMap((source) => (excluded.includes(source) ? `${source}=none` : outermost(source)));
     const entries = [...given.map(entryText), ...new Set(added)];
     if (entries.length === 0) return service;
+    // Added entries beyond the limit are dropped. The user's own entries never are.
     const labels = {
       ...service.deploy?.labels,
       [directoriesLabel]: entries.slice(0, Math.max(given.length, limits.directoriesMax)).join(),

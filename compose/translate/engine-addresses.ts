@@ -37,12 +37,14 @@ function isBoundByLabel(port: PortConfig, service: Labels = {}, container: Label
   return hasOwn || publishingOf(service).bind !== undefined;
 }
 
+/** Returns the ports that a deployed service publishes on all addresses. */
 const openPortsOf = ({ Spec }: ApiService): readonly PortConfig[] =>
   ((Spec.EndpointSpec?.Ports ?? []) as readonly PortConfig[]).filter(
     (port) =>
       !isBoundByLabel(port, Spec.Labels ?? {}, Spec.TaskTemplate.ContainerSpec?.Labels ?? {}),
   );
 
+/** Returns the engine's default address for a port. `DefaultBridge` is its `ip` setting, `NewNetworks` its default `host_binding_ipv4`. */
 function defaultAddressOf(
   { DefaultBridge, NewNetworks }: ResponseOf<'node.port-defaults'>,
   { network_mode: mode }: ComposeService,

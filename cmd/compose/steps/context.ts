@@ -58,7 +58,7 @@ export async function connect(
     settledVolumes(api, stack),
     waitsForServices && requireServiceHealth(api.call, stack),
   ]);
-  // The error of Docker's own route explains best why a daemon cannot deploy.
+  // If several requests fail, the error of `/nodes` is reported, because it explains best why a daemon cannot deploy.
   const [nodes, tracked] = await facts.catch(() => nodeList.then(() => facts));
   return { options, api, nodes, tracked, isLocal: api.host.url.startsWith('unix:'), tempDir };
 }

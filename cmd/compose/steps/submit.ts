@@ -24,9 +24,11 @@ export async function submit(
   { deployOptions, write, submission, data, unapplied }: CheckedStack,
   interruption: Interruption,
 ): Promise<void> {
+  // A seed fingerprints the project files with which a volume was filled, so that a later deploy notices changes to them.
   await recordSeeds(api, seeds);
   if (isLocal) {
     createBindSources(project);
+    // If a service is now pinned to another node, the swarm must track its bind-mounted directories on that node.
     await followPins(data, async () => ({ ...(await submission()), prune: options.prune }));
   }
   const removeFiles = (): void => rmSync(tempDir, { recursive: true, force: true });

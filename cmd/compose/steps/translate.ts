@@ -26,6 +26,7 @@ export interface Translation extends Adapted {
 export async function translate(context: DeployContext, source: Source): Promise<Translation> {
   const { options, api, nodes, tracked, isLocal, tempDir } = context;
   const { build, dryRun = false, envFile = [], allowUnsafe = false } = options;
+  // Over an SSH tunnel, the project and home directories exist only on this machine, so the nodes cannot bind-mount them.
   const clientDirs =
     api.host.tunnel === undefined ? [] : [source.projectDir, homedir()].filter(Boolean);
   const adaptOptions = { nodes, isLocal, clientDirs, tracked, allowUnsafe, holdsNothing, warn };
@@ -38,6 +39,7 @@ export async function translate(context: DeployContext, source: Source): Promise
   const project = builds
     ? await withBuiltImages(adapted.project, builds, api, dryRun)
     : adapted.project;
+  // The translation needs the project directory only if there are other nodes, which lack it.
   const projectDir = nodes.length > 1 ? source.projectDir : undefined;
   const file = stackFile(project, { projectDir, filesDir: tempDir, values: source.values });
   printNotes(file, project.services ?? {}, options);
