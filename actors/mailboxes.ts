@@ -54,7 +54,7 @@ export async function ask(
   });
 }
 
-/** Delivers messages of other processes to the actor at the address. The subscription outlives the actor's incarnations. */
+/** Delivers messages of other processes to the actor at the address. The subscription continues when the actor restarts. */
 export const receive = (
   { registry, bus }: { readonly registry: Registry; readonly bus: Pick<Bus, 'subscribe'> },
   address: string,

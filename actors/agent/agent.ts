@@ -140,7 +140,7 @@ export class Agent {
   readonly #forwards: ForwardsHook | undefined;
   readonly #sockets: SocketsHook | undefined;
   readonly #credentials: CredentialsHook | undefined;
-  /** IDs of the networks whose tables the netplane has. */
+  /** IDs of the networks whose tables (their nodes and tasks) have been passed to the netplane, which configures the host's networking. */
   readonly #appliedNetworkIds: Set<string>;
 
   constructor(options: AgentOptions) {
@@ -256,6 +256,7 @@ export class Agent {
     return this.#worker?.started() ?? [];
   }
 
+  /** Returns the IDs of the failed tasks whose containers are kept only for their logs. */
   keptTaskIds(): readonly string[] {
     return this.#worker?.keptTaskIds() ?? [];
   }
@@ -278,7 +279,7 @@ export class Agent {
     return this.#options.bus.isConnected();
   }
 
-  /** Sends a new hello if the node's description has changed. Tasks continue. */
+  /** Opens a new session if the node's description has changed, because its first request, the "hello", carries that. Tasks continue. */
   refresh(): void {
     this.#supervisor.send('session', { type: 'refresh' });
   }

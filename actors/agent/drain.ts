@@ -13,7 +13,10 @@ import { shortErrorText } from './task-status.ts';
 const pace = { firstMs: 250, maxMs: 1_000 } as const;
 const requestTimeoutMs = 2_000;
 
-/** Requests a task's drain terms from the leader. Returns undefined if no leader responds. */
+/**
+ * Requests a task's drain terms from the leader: the proxies' addresses, whether all proxies have dropped the task from their routes
+ * (`isDropped`), and the drain timeout. Returns undefined if no leader responds.
+ */
 async function requestDrainTerms(
   { bus, nodeId }: UplinkPorts,
   taskId: string,
@@ -26,7 +29,8 @@ async function requestDrainTerms(
 
 /**
  * Waits until the HTTPS proxies have stopped routing to a task and its open requests have finished, or until the drain timeout.
- * @param closesStreams false if the task stays, because only its sidecar stops
+ * Streams, such as WebSockets, might never finish, so they are not waited for.
+ * @param closesStreams whether to close the streams; false if the task stays, because only its sidecar stops
  */
 export async function drain(
   ports: UplinkPorts,
@@ -45,6 +49,7 @@ export async function drain(
     return 'unknown';
   };
   for (; !scope.aborted; await pause(clock, pollMs(pace, clock.now() - began), scope)) {
+    // Once the proxies have dropped the task, the terms are not requested again.
     const response = terms?.isDropped ? terms : await requestDrainTerms(ports, task.id);
     if (response === 'refused') return;
     terms = response ?? terms;
@@ -57,6 +62,7 @@ export async function drain(
     const isStillRouted = !terms?.isDropped;
     if (isUnlisted || (isStillRouted && !isTimedOut)) continue;
     sorter ??= new StreamSorter(limitMs);
+    // natswarm's own probes also come from the proxies' addresses.
     const clientConnections = open.filter((one) => !isProbe(one));
     const streams = sorter.streamsIn(clientConnections, clock.now(), isTimedOut);
     if (closesStreams) await routed.close(streams).catch(noteFailure);

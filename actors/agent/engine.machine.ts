@@ -19,6 +19,7 @@ const awayMs = 5_000;
 
 const pingTimeoutMessage = `the engine is unavailable: no response to a ping in ${pingTimeoutMs / 1_000} s`;
 
+/** Child states that ping until the engine responds. The action `note` stores the error of a failed ping. */
 const pinging = {
   initial: 'waiting',
   states: {
@@ -63,7 +64,9 @@ export const engineMachine = setup({
   context: { error: '' },
   initial: 'doubtful',
   states: {
+    // The engine has responded to the last ping.
     resting: { entry: 'reportBack', after: { restMs: 'doubtful' } },
+    // A ping is unanswered or has failed, but not for long enough to report an outage.
     doubtful: { ...pinging, after: { awayMs: 'away' } },
     away: { ...pinging, entry: 'reportAway' },
   },

@@ -62,6 +62,7 @@ export class FeedHandler<Open extends Opening> {
     if (request.ask === 'open') return this.#open(request, reply);
     const feed = this.#feeds.get(request.stream);
     if (feed === undefined) return reply(refusal('NotFound', 'unknown stream'));
+    // `next` reads data and `write` sends data. The other requests keep the stream from expiring, or close it.
     if (request.ask === 'next' || request.ask === 'write')
       feed.send({ type: request.ask, request: { ...request, reply } });
     else feed.send({ type: request.ask, reply });
@@ -71,11 +72,13 @@ export class FeedHandler<Open extends Opening> {
     const { max, name, open } = this.#kind;
     const replyOpened = (): void =>
       reply({ ok: true, at: this.#ports.wallNow(), frames: new Uint8Array(), end: false });
+    // The stream exists already if the manager repeats its request.
     if (this.#feeds.get(request.stream) !== undefined) return replyOpened();
     if (this.#feeds.size >= max) {
       const text = `the node has reached its limit of ${max} streams of this kind (${name}); close some first`;
       return reply(refusal('ResourceExhausted', text));
     }
+    // Opening needs the actor's scope, so it happens in the callback of `start`, which runs at once.
     let ports: Opened | undefined;
     const logic = feedLogic(() => ports as Opened);
     this.#feeds.start(request.stream, logic, (scope) => {

@@ -7,12 +7,13 @@ import type { Feed } from './feed.ts';
 /** One stream and its directions. */
 export interface StreamPorts {
   readonly feed: Feed;
-  /** Reads into the feed until the end of the stream or of the scope. */
+  /** Reads into the feed until the stream or the scope ends. Calls `onFirst` when data arrives in an empty buffer, and at the end. */
   readonly read: (onFirst: () => void) => void;
   /** Writes data to the stream. Only bidirectional streams have it. */
   readonly write?: (request: WriteRequest) => void;
 }
 
+/** A request for the response number `seq`, with up to `bytes` of data. It waits up to `holdMs` if there is no data yet. */
 export interface NextRequest {
   readonly seq: number;
   readonly bytes: number;
@@ -24,6 +25,7 @@ export type WriteRequest = Omit<TunnelWrite, 'ask' | 'stream'> & {
 };
 export type FeedEvent =
   | { readonly type: 'next'; readonly request: NextRequest }
+  /** Keeps the stream from expiring, without reading new data. */
   | { readonly type: 'keep'; readonly reply: (response: FeedResponse) => void }
   | { readonly type: 'write'; readonly request: WriteRequest }
   /** Data has arrived. */
@@ -73,6 +75,7 @@ export const feedMachine = setup({
   on: {
     close: '.ended',
     write: { actions: { type: 'write', params: ({ event }) => event.request } },
+    // In order: the last request again, whose response got lost; a wrong number; data or the end is ready; nothing is ready yet.
     next: [
       {
         guard: { type: 'isRepeat', params: requestOf },

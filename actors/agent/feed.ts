@@ -11,6 +11,7 @@ export class Feed {
   #end: 'open' | 'ended' | Fault = 'open';
   #seq = 0;
   #last: FeedResponse | undefined;
+  /** Resumes `fill`, which pauses while the buffer is full. */
   #wake: (() => void) | undefined;
   #onProgress: (() => void) | undefined;
 
@@ -73,6 +74,7 @@ export class Feed {
   next(bytesMax: number): FeedResponse {
     this.#seq += 1;
     const frames = this.#take(bytesMax);
+    // If the stream has failed, `#end` is its error, which is sent only after all buffered data.
     const isLast = this.#frames.length === 0 && frames.length === 0;
     this.#last =
       isLast && typeof this.#end === 'object'

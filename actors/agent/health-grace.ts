@@ -14,8 +14,8 @@ const unhealthyText = `its health check fails; it gets no clients, and is replac
 
 /**
  * Keeps a member of a replicated database running while its health check fails, and reports each change. Many checks fail on all members
- * without a quorum, and stopping those would prolong the outage. A member that has never outlasted its monitor period gets no grace,
- * so a bad version still fails its update.
+ * without a quorum, and stopping those would prolong the outage. A member that has not yet run for its update's monitor period
+ * (`--update-monitor`) gets no grace, so a bad version still fails its update.
  */
 export class HealthGrace {
   readonly #ports: HealthGracePorts;
@@ -30,6 +30,7 @@ export class HealthGrace {
     const { task, status } = ports.current();
     const onClock = (at: number): number => ports.clock.now() - Math.max(0, ports.wallNow() - at);
     this.#ports = ports;
+    // `runningAt` is the leader's record of the start, and may be missing. The status is this node's; the earlier time counts.
     this.#runningAt = onClock(Math.min(task.runningAt ?? status.at, status.at));
     this.#unhealthyAt = isUnhealthy({ status }) ? onClock(status.at) : undefined;
     this.#warning = isUnhealthy({ status }) ? undefined : status.err;
@@ -44,6 +45,7 @@ export class HealthGrace {
       return true;
     }
     if (this.#unhealthyAt === undefined) {
+      // Only members have `memberMonitorMs`, so other tasks never get a grace period.
       const { memberMonitorMs = Infinity } = this.#ports.current().task;
       if (now - this.#runningAt <= memberMonitorMs) return false;
       this.#unhealthyAt = now;

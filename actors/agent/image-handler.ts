@@ -12,6 +12,7 @@ import type { ImageSource } from '../../domain/orchestration/images/offer.ts';
 import { limits } from '../../domain/common/limits.ts';
 import type { ImageExchange } from './ports/images.ts';
 
+/** An incoming image transfer that a manager has requested, as for `natswarm image push`. */
 interface Push {
   /** The source nodes from the manager's latest request. */
   sources: readonly ImageSource[];
@@ -20,6 +21,7 @@ interface Push {
 
 const initialPushState: PushState = { state: 'fetching', percent: 0, from: [] };
 
+/** Returns the first `count` images, and in `left` the number of those that were left out. */
 const firstOf = (images: ImageList['images'], count: number): ImageList => ({
   images: images.slice(0, count),
   left: Math.max(0, images.length - count),
@@ -55,6 +57,8 @@ export class ImageHandler {
   async #dispatch(body: unknown): Promise<object> {
     const request = imageRequestFrom(body);
     if (request === undefined) throw new Fault('InvalidArgument', 'not a request about images');
+    // A field's presence gives the request's kind. The values of `list`, `names` and `fetched` are the maximum numbers of results.
+    // `fetched` lists the unused images that natswarm has downloaded. `pins` are the image IDs that a service has recorded for its builds.
     if ('push' in request) return { push: await this.#push(request.push, request.sources) };
     if ('locate' in request)
       return { hasBuild: (await this.#images.locate(request.locate, request.pins)) !== undefined };
@@ -64,6 +68,7 @@ export class ImageHandler {
       return firstOf(await this.#images.fetched(request.keep), request.fetched);
     if ('cleanup' in request) return { removed: (await this.#images.cleanUp?.(request)) ?? [] };
     if ('remove' in request) return { removed: await this.#remove(request.remove, request.keep) };
+    // The remaining kind asks what this node can serve of an image: one offer for each platform.
     const [offer, ...more] = await this.#images.offers(
       request.image,
       request.pins ?? [],
@@ -110,8 +115,9 @@ export class ImageHandler {
     const [source] = sources;
     if (source === undefined) throw new Fault('NotFound', `no node can serve ${image}`);
     const running = this.#pushes.get(image);
+    // A transfer that has ended is forgotten, so a failure is reported once, and the next request starts over.
     if (running?.state.state !== 'fetching') this.#pushes.delete(image);
-    // an image that has arrived may have been removed since
+    // `key` identifies the build. A success (`here`) is checked against the engine below, because the image may have been removed since.
     if (running?.sources[0]?.key === source.key && running.state.state !== 'here') {
       running.sources = sources;
       return running.state;
@@ -121,6 +127,7 @@ export class ImageHandler {
     this.#evictFinishedPush();
     const push: Push = { sources, state: initialPushState };
     this.#pushes.set(image, push);
+    // The last argument, `isForced`, gives this image the name even if a newer image has it.
     this.#images
       .fetch(
         image,

@@ -2,11 +2,15 @@ import type { RowsChange } from '../../bus/network-bodies.ts';
 import { rowKey, type TableChange, type TableRow } from '../../domain/model/network-rows.ts';
 import { TableDigest } from '../../domain/orchestration/network/table-digest.ts';
 
-/** This node's copy of one network's table, and the changes that the netplane has not received yet. */
+/**
+ * This node's copy of one network's table, whose rows describe the network, its nodes and its tasks. It keeps only the rows' digests,
+ * grouped into buckets for comparison with the leader, and the changes that the netplane (the host's networking) has not received yet.
+ */
 export class LocalTable {
   readonly #digest = new TableDigest();
   readonly #put = new Map<string, TableRow>();
   readonly #remove = new Set<string>();
+  /** Whether no changes have been taken yet. The first ones are the whole table. */
   #isNew = true;
   /** The index of the state log record that the table corresponds to. Undefined while rows are missing. */
   index: number | undefined;

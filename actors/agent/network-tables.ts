@@ -94,6 +94,7 @@ export class NetworkTables {
     }
   }
 
+  /** Handles the list of this node's networks: drops the tables of other networks, and requests those whose digests differ. */
   #onTables(reported: Extract<TableUpdate, { about: 'tables' }>['tables']): void {
     this.#isListDue = false;
     const ids = new Set(reported.map(({ networkId }) => networkId));
@@ -107,6 +108,7 @@ export class NetworkTables {
     this.#onResponse();
   }
 
+  /** Handles requested rows, which replace whole buckets (groups of rows with one digest). With `more`, another request is needed. */
   #onRows({
     networkId,
     index,
@@ -124,11 +126,13 @@ export class NetworkTables {
     this.#onResponse();
   }
 
+  /** Handles a change that takes a table from the state log record `since` to the record `index`, after which it should have `digest`. */
   #onChange(news: Extract<TableUpdate, { about: 'change' }>): void {
     const { networkId, since, index, digest, change } = news;
     const table = this.#tables.get(networkId);
     if (table === undefined) return this.#markIncomplete(networkId);
     if (table.index === undefined) return; // the requested rows will include it
+    // The leader repeats a change until it is acknowledged.
     if (index <= table.index) return this.#confirm(networkId, table, table.index);
     if (since === table.index) table.applyChange(changeFrom(change));
     if (table.digest === digest) this.#applyTable(networkId, table, index);
@@ -139,6 +143,7 @@ export class NetworkTables {
   #applyTable(networkId: string, table: LocalTable, index: number): void {
     const { netplane, appliedNetworkIds, nodeId } = this.#ports;
     table.index = index;
+    // `nodesTableId` is an extra table of all nodes, which belongs to no network.
     const exists = networkId === nodesTableId || table.has({ kind: 'network', id: networkId });
     if (!exists || !table.has({ kind: 'node', id: nodeId }))
       this.#drop(networkId); // the network is gone, or this node has left it
@@ -153,6 +158,7 @@ export class NetworkTables {
     this.#confirm(networkId, table, index);
   }
 
+  /** Acknowledges the table to the leader once the netplane has applied it. */
   #confirm(networkId: string, { applied }: LocalTable, index: number): void {
     const { bus, nodeId } = this.#ports;
     const body: TableApplied = { networkId, index };
@@ -198,6 +204,7 @@ export class NetworkTables {
     }, waitMs);
   }
 
+  /** Returns a request for the list of networks, which is an empty object, or else for the rows of the first incomplete table. */
   #nextRequest(): TablesRequest | undefined {
     if (this.#isListDue) return {};
     for (const networkId of this.#incomplete)

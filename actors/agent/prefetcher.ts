@@ -78,6 +78,7 @@ export class Prefetcher {
     }
     const pull = executor.imagePull(
       request.prefetch,
+      // An empty string stands for a pull without credentials.
       request.credentials.map((one) => one || undefined),
     );
     const transfer: Transfer = { pull, request, requestedAt: clock.now(), percent: 0 };
@@ -86,6 +87,7 @@ export class Prefetcher {
     return transfer;
   }
 
+  /** Runs a transfer and stores its result, which is `unknown` if the leader has stopped polling or the engine is unavailable. */
   async #run(transfer: Transfer): Promise<void> {
     const { clock, scope } = this.#ports;
     const abandoned = async (own: AbortSignal): Promise<FetchReport> => {
@@ -103,6 +105,7 @@ export class Prefetcher {
     const { pull } = transfer;
     const { prefetch: image, pins } = transfer.request;
     if (await pull.refresh(scope)) return { state: 'here' };
+    // `pins` are the image IDs that the service has recorded for a local build. For these, other nodes are tried before the registry.
     const isPinned = pins.length > 0;
     if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope)))
       return { state: 'here' };

@@ -51,6 +51,7 @@ export class ProbeHandler {
   /** Handles one request and replies with the result or the error. Never rejects. */
   handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => {
+      // Each parser returns undefined for other kinds of requests. `held` lists the ports on which the host's own programs listen.
       const { ports } = portsRequestFrom(body) ?? {};
       if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
       if (usageRequestFrom(body) !== undefined && this.#meter !== undefined) {
@@ -66,6 +67,7 @@ export class ProbeHandler {
       const url = probeRequest && probeUrlIn(probeRequest.url);
       if (probeRequest === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
+      // `route` is set if the probe tests a backend of the HTTPS proxy, rather than the URL of an update check.
       const kind = probeRequest.route ? 'routes' : 'urls';
       if (this.#running[kind] >= runningMax[kind])
         throw new Fault(

@@ -17,10 +17,15 @@ interface Context extends ProbePorts, ProbeRecord {
 }
 type Outcome = { readonly event: { readonly output: ProbeResult } };
 
+/** How long the first probe may stay unanswered before a second one is sent beside it, ms. */
 const secondMs = 5_000;
 const record = { type: 'record', params: ({ event }: Outcome) => event.output } as const;
 
-/** Probes one port of a routed task (a backend of the HTTPS proxy) through a proxy. The event `again` triggers a probe at once. */
+/**
+ * Probes one port of a routed task (a backend of the HTTPS proxy) through a proxy, to learn whether it responds to HTTP requests.
+ * The event `again` triggers a probe at once. Among the values of `response.state`, `awaited` means that the port has not responded yet,
+ * and `given` that it has. `isServerUp` means that the HTTP server responds although the application behind it does not.
+ */
 export const probeMachine = setup({
   types: {
     context: {} as Context,
@@ -42,7 +47,7 @@ export const probeMachine = setup({
   },
   delays: {
     second: secondMs,
-    // a deploy may be waiting for the first response
+    // Until the port has responded, the retry comes sooner, because a deploy may be waiting for it.
     unsent: ({ context }) => (context.response.state === 'given' ? 60_000 : 3_000),
     rest: ({ context }) => context.restMs,
     secondLimit: ({ context }) => Math.min(context.secondLimitMs, 60_000),
@@ -52,6 +57,7 @@ export const probeMachine = setup({
   context: ({ input }) => ({ ...input, sentAt: 0, restMs: 0, secondLimitMs: secondMs }),
   initial: 'asking',
   states: {
+    // No proxy has sent the probe, so nothing was learned about the task.
     unsent: { after: { unsent: 'asking' } },
     resting: { entry: 'report', after: { rest: 'asking' }, on: { again: 'asking' } },
     asking: {
@@ -63,11 +69,13 @@ export const probeMachine = setup({
         onError: 'unsent',
       },
       on: { again: '.twice' },
-      // The first probe stays open: a slow application responds to it, and one that was not ready to a later one.
+      // The first probe stays open in all child states, because a slow application will still respond to it. An application that was not
+      // ready when it arrived may respond only to a later one, which `twice` sends.
       initial: 'once',
       states: {
         once: {
           after: {
+            // Only a port that has yet to respond gets a second probe, and only once its server is known to be up.
             second: [
               { guard: ({ context }) => context.response.state !== 'awaited' },
               { guard: ({ context }) => context.response.isServerUp === true, target: 'twice' },
@@ -75,7 +83,8 @@ export const probeMachine = setup({
             ],
           },
         },
-        // only a server that has a free worker rejects this request, so probes cannot pile up in a queue
+        // Sends a malformed request, which a server rejects without the application, but only if it has a free worker. Waiting for that
+        // keeps further probes from piling up in the server's queue.
         malformed: {
           entry: [{ type: 'note', params: {} }, 'report'],
           invoke: {

@@ -21,7 +21,10 @@ export interface ProxyCheckPorts extends UplinkPorts {
 const pauseMs = { round: 500, failure: 10_000, lost: 10_000 } as const;
 const requestTimeoutMs = 5_000;
 
-/** Checks a running HTTPS proxy's sites, and closes its connections to lost hosts, until the scope is aborted. Never rejects. */
+/**
+ * Checks the certificates and backends of a running HTTPS proxy's sites (the host names that it serves), and reports the results to the
+ * leader. Also closes the proxy's connections to machines that have stopped responding. Runs until the scope is aborted. Never rejects.
+ */
 export async function checkProxy(
   ports: ProxyCheckPorts,
   taskId: string,

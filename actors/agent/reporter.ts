@@ -24,8 +24,9 @@ export class Reporter implements StatusReporter {
   #isDue = false;
   /** Whether a request or a pause is active. */
   #busy = false;
-  /** The timer of the pause after a failure, or before statuses are sent together. */
+  /** The timer of the pause after a failure. */
   #pausing: number | undefined;
+  /** The timer during which statuses are collected, so that they are sent together. */
   #gathering: { readonly timer: number; readonly until: number } | undefined;
   #pace = reportPaceOf(0);
   #closed = false;
@@ -45,6 +46,7 @@ export class Reporter implements StatusReporter {
     this.#ports.clock.clearTimeout(this.#repeats.get(taskId));
     this.#repeats.delete(taskId);
     this.#pending.set(taskId, status);
+    // States before `running` only show progress, so they have their own batching delay. Both delays grow in large clusters.
     const isStep = taskStateRank[status.state] < taskStateRank.running;
     this.#dueWithin(isStep ? this.#pace.stepMs : this.#pace.resultMs);
   }
@@ -60,6 +62,7 @@ export class Reporter implements StatusReporter {
     );
   }
 
+  /** Schedules a report in `ms`, unless an earlier one is scheduled. */
   #dueWithin(ms: number): void {
     if (ms === 0) return this.#due();
     const { clock } = this.#ports;

@@ -43,6 +43,7 @@ export interface SessionPorts extends UplinkPorts, Pick<Runtime, 'newId' | 'wall
 export type SessionEvent =
   | { readonly type: 'bus'; readonly connected: boolean }
   | { readonly type: 'assign'; readonly assign: Assign }
+  /** A new leader has announced its term. */
   | { readonly type: 'notice'; readonly epoch: LeaderTerm }
   /** The full set is needed again. */
   | { readonly type: 'resync' }
@@ -161,6 +162,7 @@ const heartbeats = (ports: SessionPorts) =>
       if (event.type === 'taken') seq = event.seq;
       heartbeat();
     });
+    // Assignments that arrived before the reply to the hello are acknowledged now.
     if (seq > 0) heartbeat();
     return repeat(ports, input.heartbeatMs, heartbeat);
   });
@@ -180,7 +182,7 @@ const describe = ({ describe: describeNode, engine, scope }: SessionPorts) =>
       : inScope([signal, scope()], describeNode),
   );
 
-/** The leader's reply if it accepts the session. */
+/** The leader's reply if it accepts the session. Otherwise, whether the hello failed because the bus is disconnected. */
 export type HelloResult =
   | Extract<HelloReply, { readonly ok: true }>
   | { readonly ok: false; readonly isDisconnected: boolean };
@@ -211,6 +213,7 @@ const hello = (ports: SessionPorts) =>
       const reply = helloReplyFrom(response);
       if (reply?.ok === true && !gate.isStale(reply)) return reply;
       const error = reply?.ok === false ? reply.error.message : 'stale or unknown answer';
+      // The leader replies with this code if another machine runs with this node's identity.
       if (reply?.ok === false && reply.error.code === 'AlreadyExists') ports.onCloned?.(error);
       if (!signal.aborted) log('hello_refused', { error: shortErrorText(error) }, 'warn');
     } catch (error) {

@@ -29,7 +29,8 @@ const applyAssignments = { type: 'applyAssignments' as const, params: assigned }
 const outputOf = ({ event }: { event: { output: HelloResult } }) => event.output;
 
 /**
- * The node's session with the leader: hello, the full set of assignments, then numbered increments, and heartbeats. Every
+ * The node's session with the leader. It opens with a "hello" request, which carries the node's description. The leader then sends the
+ * "full set" of the node's task assignments, followed by numbered increments, and the node sends heartbeats. Every
  * failure (a gap, another session's assignment) leads to another hello after a pause that grows. A newer leader, a request for a
  * hello and a lost connection are not failures: after planned events, such as a renewed certificate or a manager that stops, a
  * node must be back before the leader declares it down.
@@ -40,31 +41,36 @@ export const sessionMachine = setup({
   actions: {
     countFailure: assign({ failures: ({ context }) => context.failures + 1 }),
     forgetFailures: assign({ failures: 0 }),
-    // A leader waits for the hello: the pause only spreads the hellos of many nodes.
+    // Selects the short, random pause of a first failure. A leader is waiting, so the pause only spreads the hellos of many nodes.
     spread: assign({ failures: 1 }),
     openSession: assign({ session: '', seq: 0, isSetOpen: true }),
     closeSession: assign({ session: '', seq: 0, isSetOpen: true }),
     describeNode: assign((_, description: NodeDescription) => ({ description })),
+    // The hello goes out with the previous description, which is checked again as soon as the session is open.
     postpone: assign({ isOutdated: true }),
     catchUp: assign({ isOutdated: false }),
     accept: assign((_, reply: HelloResult) => (reply.ok ? { heartbeatMs: reply.heartbeatMs } : {})),
     applyNotice: assign((_, epoch: LeaderTerm) => ({ noticed: epoch })),
+    // Records an assignment's number. The full set may come in several parts, of which all but the last have `more`.
     count: assign((_, { seq, full, more }: Assign) => ({ seq, isSetOpen: full && more })),
     confirm: sendTo('heartbeats', (_, { seq }: Assign) => ({ type: 'taken', seq })),
     heartbeatNow: sendTo('heartbeats', { type: 'now' }),
+    // Stores the leader's term, so that messages of older leaders are rejected.
     obey: provided<HelloResult>(),
     applyAssignments: provided<Assign>(),
+    // These two tell the rest of the agent that the session has opened or ended.
     announce: provided(),
     renounce: provided(),
     note: provided<{ event: string; cause?: unknown }>(),
   },
   guards: {
     isConnected: (_, { connected }: { connected: boolean }) => connected,
-    // The full set itself may be what breaks this connection.
+    // A disconnect before the first assignment counts as a failure, because the full set itself may be what breaks the connection.
     isCutShort: ({ context }, { connected }: { connected: boolean }) =>
       !connected && context.seq === 0,
     isNews: ({ context: { noticed } }, epoch: LeaderTerm) =>
       noticed === undefined || isNewer(epoch, noticed),
+    // Passes for this session's next assignment, if it is of the expected kind: a part of the full set, or after that an increment.
     isNext: ({ context }, { session, seq, full }: Assign) =>
       session !== '' &&
       session === context.session &&
@@ -111,6 +117,7 @@ export const sessionMachine = setup({
       // Not a failure: servers close connections when their certificates change, and when they stop.
       { target: '.connecting' },
     ],
+    // The first assignment may arrive before the reply to the hello.
     assign: { guard: isNext, actions: [{ type: 'count', params: assigned }, applyAssignments] },
     notice: {
       guard: { type: 'isNews', params: ({ event }) => event.epoch },
@@ -161,6 +168,7 @@ export const sessionMachine = setup({
             describeLimit: { target: 'pausing', actions: 'countFailure' },
           },
         },
+        // Sends the hello with a new session ID, and waits for the reply.
         hailing: {
           entry: 'openSession',
           on: { refresh: 'describing' },

@@ -25,6 +25,7 @@ const paces = {
 const requestTimeoutMs = 5_000;
 /** An unchanged report is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
+/** The verdict that is assumed if the leader rejects a report as invalid or does not know the task, so that nothing waits for it. */
 const accepted: SocketsVerdict = { isReady: true, mustWait: false };
 
 /**
@@ -38,8 +39,9 @@ export class SocketWatch {
   readonly #onListed: () => unknown;
   #routed: RoutedTask | undefined;
   readonly #probes: Supervisor;
+  /** The probe result of each port. Its `state` is `awaited` before the first response and `given` after it. `isNew`: no result yet. */
   #responses: readonly PortResponse[];
-  /** The probes and the successor flag of the previous verdict, kept to detect changes. */
+  /** `probes` and `hasSuccessor` of the previous verdict. The latter means that an update depends on whether the task is still silent. */
   #lastProbeOrders: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
@@ -93,7 +95,8 @@ export class SocketWatch {
       const { isReady, mustWait } = this.#verdict ?? {};
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
       const ms = pollMs(pace, clock.now() - this.#changedAt);
-      // a response may have arrived during the round
+      // The pause is skipped if a probe result has changed since the last report, so that the leader gets it at once. That does not apply
+      // after a failed check or a rejected report, where it would cause a busy loop.
       if (
         this.#failure !== undefined ||
         this.#verdict === accepted ||
@@ -106,8 +109,8 @@ export class SocketWatch {
   }
 
   /**
-   * Resolves when no rollout has to wait for the task, or its container has exited. A task that is not held back yet also ends the
-   * wait if its sockets cannot be listed for `timeoutMs`.
+   * Resolves with `passed` when no rollout has to wait for the task, or with `exited` when its container has exited. Resolves with the
+   * error if its sockets cannot be listed for `timeoutMs`, unless the leader has already made the rollout wait for the task.
    */
   async waitUntilPassed(
     timeoutMs: number,
@@ -144,6 +147,7 @@ export class SocketWatch {
     background(this.#probes.stopAll(), this.#ports.log, 'task_hook_failed');
   }
 
+  /** Lists the task's sockets once, reports them to the leader if necessary, and applies its verdict. */
   async #round(): Promise<void> {
     this.#routed ??= await this.#open();
     const seen = await this.#routed.sockets();
@@ -155,9 +159,11 @@ export class SocketWatch {
     const found = isClosed ? { ...seen, open: [], unreachable: [] } : seen;
     const isSame = sameData({ ...this.#last, isSettled: undefined, responses: undefined }, found);
     if (!isSame || isClosed) this.#changedAt = now;
+    // "Settled" means that the ports have been unchanged for so long that the application has probably finished starting.
     const isSettled =
       (isSame && this.#last?.isSettled) || hasSettled(found, now - this.#changedAt, this.#wasReady);
     const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responses };
+    // Until the leader lets the rollout continue, every round reports. After that, only changes and periodic repeats do.
     const hasPassed = this.#verdict?.mustWait === false;
     const isDue = !hasPassed || now - this.#reportedAt >= repeatMs;
     if (!isDue && sameData(sockets, this.#last)) return;

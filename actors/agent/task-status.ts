@@ -31,8 +31,9 @@ export const desireOf = (desired: DesiredState): Desire => {
 export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ended' | 'gone';
 
 /**
- * Decides how a task continues. A container that was started once is never started again, even if a user started it: from `starting`
- * on, only one that was created and not started may be.
+ * Decides how a task continues. A container is never started twice, even if a user started it the first time. A task that has reached
+ * `starting` gets no new container either: if its own has disappeared, the result is `gone`.
+ * `isAdvance(a, b)` means that the state `a` comes before `b`.
  * @param state the furthest state that the leader or this agent knows
  * @param stop whether the task should end in any case
  */
@@ -76,6 +77,7 @@ export function liveStatus(
   state: LiveState,
   run: Partial<ContainerRun>,
 ): Progress | undefined {
+  // `unnamedVolumes` lists data paths that are still on anonymous volumes. It is reported even though the state does not advance.
   if (lacksUnnamedVolumes(last, run)) return { ...last, ...containerOf(run.container) };
   if (!isAdvance(last.state, state)) return undefined;
   const ports = run.ports === undefined || run.ports.length === 0 ? {} : { ports: run.ports };
@@ -95,6 +97,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
   const container = containerOf((end.exit ?? exit)?.container ?? last.container);
   const reason = reasonCodes.get(exit?.reason);
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
+  // Tells the leader that the container completed by itself, and was not ended by a shutdown of its node.
   const evidence = end.exit?.kind === 'exited' && { exitedBeforeShutdown: true };
   const status: Progress =
     failure !== undefined

@@ -28,6 +28,7 @@ export async function reportUsage(ports: UsagePorts, scope: AbortSignal): Promis
   const { nodeId, bus, clients } = ports;
   const publish = (report: UsageReport): void =>
     bus.publish(subjects.agent(nodeId, 'usage'), report);
+  // A connection is "held" while its service has no task. It is reported at once, so that the leader scales the service up from zero.
   const off = clients?.onHeld((id) => publish({ tasks: [], held: [id] }));
   try {
     await reportEach(ports, publish, scope);
@@ -36,6 +37,7 @@ export async function reportUsage(ports: UsagePorts, scope: AbortSignal): Promis
   }
 }
 
+/** Periodically publishes the tasks' CPU and memory usage, their custom metrics (`load`), and the services' connection counts. */
 async function reportEach(
   ports: UsagePorts,
   publish: (report: UsageReport) => void,
@@ -134,6 +136,7 @@ async function readCustomMetrics(
   const queriedServices = new Set<string>();
   const queries = tasks.map(async ({ id, serviceId, serviceLabels }) => {
     const source = loadSourceOf(serviceLabels);
+    // With `ownPort`, each task serves its own value. Otherwise the URL is the same for all tasks.
     if (source === undefined || (source.ownPort === undefined && queriedServices.has(serviceId)))
       return;
     queriedServices.add(serviceId);

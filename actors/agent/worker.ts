@@ -111,6 +111,7 @@ export class Worker {
       if (entry !== undefined) this.#drop(entry);
     }
     if (full && !more) this.#finishFullSet();
+    // `isEvidence` marks the one failed task that a service keeps for its logs. Those in a full set are released when it is complete.
     if (!full) for (const { id, isEvidence } of ended) if (isEvidence) this.#release(id);
   }
 
@@ -183,6 +184,11 @@ export class Worker {
     });
   }
 
+  /**
+   * Adds an assigned task, or updates a known one.
+   * @param isInFullSet whether the assignment is part of the full set, rather than an increment
+   * @param isWhole whether `task` has its spec; ended tasks are assigned without it
+   */
   #put(task: Task, full: boolean, isWhole: boolean, traceparent?: string): void {
     this.#fullSet?.add(task.id);
     const entry = this.#entries.get(task.id);
@@ -194,7 +200,7 @@ export class Worker {
     }
     const { status, desired, isEvidence } = task;
     entry.task = isWhole ? task : { ...known, status, desired, ...(isEvidence && { isEvidence }) };
-    // The leader may have lost what it once acknowledged (after a restore or a forced start).
+    // The leader may have lost a status that it once acknowledged, after a restore or `--force-new-cluster`. It is then reported again.
     const hasOtherHealth =
       entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
     const isBehind =
@@ -230,6 +236,7 @@ export class Worker {
       entry.calls = new EngineCalls(scope, this.#ports.log);
       return { task: { ...task, status }, ...(failure !== undefined && { failure }) };
     });
+    // The leader already counts the task as ended, so the actor only makes sure that its container has stopped.
     if (isTerminal(task.status.state)) this.#stop(entry);
   }
 
@@ -301,6 +308,7 @@ export class Worker {
     if (status !== undefined && !scope.aborted) this.#report(id, { ...status, at: wallNow() });
   }
 
+  /** Stops a task that is no longer assigned. Its container is removed when its actor has exited. */
   #drop(entry: Entry): void {
     if (entry.leaving) return;
     entry.leaving = true;

@@ -27,7 +27,7 @@ const retryMs = 5_000;
 interface Issued {
   /** Wall clock, ms. */
   readonly renewAt: number;
-  /** The roots and servers that the node knew when it sent the request. */
+  /** The root CA certificates and the managers' bus addresses that the node knew when it sent the request, as JSON. */
   readonly membership: string;
 }
 
@@ -87,6 +87,7 @@ export class CredentialsHook implements TaskHook {
     if (this.#renewals.delete(taskId)) this.#changes.notify();
   }
 
+  /** Starts the task's renewal loop, replacing an earlier one. Without `issued`, it begins by requesting a certificate. */
   #startRenewing(taskId: string, issued: Issued | undefined, strandedAt?: number): void {
     this.#stopRenewing(taskId);
     const scope = new AbortController();

@@ -32,7 +32,10 @@ interface Watch {
   startedAt?: number;
 }
 
-/** Forwards published ports to programs that listen on a single address. It never delays or fails a task. */
+/**
+ * Forwards published ports to programs that listen on a single address of their container. It polls each task's listening sockets and
+ * sets forwarding rules in its network namespace. It never delays or fails a task.
+ */
 export class ForwardsHook implements TaskHook {
   readonly #ports: ForwardsPorts;
   readonly #open: (taskId: string) => PublishedTask;
@@ -104,6 +107,7 @@ export class ForwardsHook implements TaskHook {
       ({ startedAt } = watch);
       try {
         const listeners = await namespace.listeners();
+        // Undefined means that no container runs: it has exited, unless it has yet to start.
         if (listeners === undefined && startedAt !== undefined) return await this.removed(task.id);
         const forwards = portForwards(task, listeners ?? []);
         // Rules outlast their listeners, so that a program that restarts in its container is reachable at once.

@@ -35,6 +35,7 @@ export class ImagesHook implements TaskHook {
     this.#images = images;
   }
 
+  /** Fetches the task's image by name from other nodes. Called when no registry has served it. */
   async image(task: Task, scope: AbortSignal): Promise<FetchResult> {
     // only registries know images by digest
     if (task.spec.ContainerSpec.Image.includes('@')) return 'not-found';
@@ -48,6 +49,10 @@ export class ImagesHook implements TaskHook {
     }
   }
 
+  /**
+   * Gets the task's pinned build from this engine or from other nodes, and waits while nobody has it. Resolves with undefined if the image
+   * should be looked up by name instead: no pin is for this node's platform, or the registry has served the image.
+   */
   async pinnedImage(
     task: Task,
     { node, pull }: PullingHost,
@@ -61,6 +66,7 @@ export class ImagesHook implements TaskHook {
       task.serviceLabels[dispatchLabels.template] === undefined
         ? '"docker service update --force" pins the newest'
         : 'see "natswarm doctor"';
+    // The slice is Docker's short image ID: 12 digits after `sha256:`.
     const buildMissingMessage = `no node has the pinned build ${pins[0].id.slice(7, 19)} (${remedy})`;
     const wait = this.#waiter(task, scope);
     for (;;) {
@@ -115,6 +121,7 @@ export class ImagesHook implements TaskHook {
     const { clock, note } = this.#ports;
     const { Image: image } = task.spec.ContainerSpec;
     let known = first;
+    // The transfer refreshes its sources periodically. They are limited to the builds that the first ones have.
     const sources = async (): Promise<readonly ImageSource[]> => {
       const found = await this.#search(task, first);
       if (found.sources.length > 0) known = found.sources;

@@ -50,6 +50,7 @@ export class LocalNetworksHook implements TaskHook {
     return this.#engine.make(networks);
   }
 
+  /** Removes the networks that no task uses any longer. If some cannot be removed, the next task's removal tries again. */
   async removed(taskId: string): Promise<void> {
     const isUser = this.#used.delete(taskId);
     if (!isUser && !this.#mayHaveLeftovers) return;

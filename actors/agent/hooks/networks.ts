@@ -13,7 +13,7 @@ import { sendToLeader, type WaitingPorts } from '../uplink.ts';
 
 type NetworksHookPorts = Omit<WaitingPorts, 'note'> & Partial<WaitingPorts>;
 
-/** Time for the leader's record and for all nodes to apply it, and the pause before the next request, ms. */
+/** Timeout of a request to add a task to load balancing, which all nodes must apply, and the pause before the next one, ms. */
 const startLimitMs = 5_000;
 const retryMs = 500;
 /** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
@@ -44,7 +44,7 @@ export class NetworksHook implements TaskHook {
     await Promise.all([routed, this.#serveAgain(task, scope)]);
   }
 
-  /** Registers a serving task again if the leader has lost that fact, which happens after a restore or a forced start. */
+  /** Adds a task to load balancing again if the leader has lost that state, as after a restore or `--force-new-cluster`. */
   async #serveAgain({ id, isServing = false, desired }: Task, scope: AbortSignal): Promise<void> {
     const wasServing = this.#serving.get(id);
     if (wasServing === undefined) this.#serving.set(id, isServing);
@@ -66,6 +66,7 @@ export class NetworksHook implements TaskHook {
   }
 
   async starting({ isDrill }: Task): Promise<void> {
+    // A drill is a trial restore of the swarm. Its containers get no outbound access.
     if (isDrill) await this.#netplane.quarantine();
   }
 
@@ -76,6 +77,7 @@ export class NetworksHook implements TaskHook {
     await this.#serve(task.id, scope);
   }
 
+  /** Takes the task out of load balancing. A task on an HTTPS proxy network (`proxyRole`) also waits for the proxies to drop it. */
   async stopping({ id, proxyRole }: Task, scope: AbortSignal): Promise<void> {
     if (this.#serving.get(id) !== true) return;
     this.#serving.set(id, false);
@@ -89,6 +91,7 @@ export class NetworksHook implements TaskHook {
     this.#netplane.detach(taskId);
   }
 
+  /** Attaches the task to its networks. A failure that will be retried is shown in the task's status, unless it is shown already. */
   #attach(task: Task, { root }: ContainerHost, scope: AbortSignal): ReturnType<Netplane['attach']> {
     return this.#netplane.attach(task, scope, root).catch((error: unknown) => {
       const reason = `waiting for its networks: ${failureText(task, error)}`;

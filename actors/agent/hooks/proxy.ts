@@ -19,15 +19,20 @@ import { shortErrorText } from '../task-status.ts';
 const pollMs = { wait: 2_000, pause: 100, pausePerSite: 0.5 } as const;
 const initialPosition: SitesRequest = { feed: '', version: 0 };
 
-/** Keeps the configuration of this node's proxy up to date, and checks it. Without a leader, the proxy keeps the last one. */
+/**
+ * Keeps the configuration of this node's HTTPS proxy (Traefik) up to date, and checks it. A "site" is a host name that the proxy serves.
+ * Without a leader, the proxy keeps its last configuration.
+ */
 export class ProxyHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #load: () => Promise<ProxyHost>;
   #host: Promise<ProxyHost> | undefined;
+  /** IDs of this node's proxy tasks. */
   readonly #tasks = new Set<string>();
   /** The check loops of running proxies, by task ID. */
   readonly #checks = new Map<string, AbortController>();
   readonly #changes = new ChangeSignal();
+  /** Writes the configuration files, one write at a time. Calls of `next` during a write share the following one. */
   readonly #writes = new Rounds(async () => {
     const [host, config] = [await this.host(), this.#config];
     if (config === undefined) return;
@@ -35,8 +40,10 @@ export class ProxyHook implements TaskHook {
     this.#written = config.sites;
     this.#changes.notify();
   });
+  /** The last version of the sites that this node has received. Versions are valid within one `feed`, which changes with the leader. */
   #position = initialPosition;
   #sites = new Map<string, Site>();
+  /** Removed sites stay configured for a while, because a deploy that moves a domain may remove its route before it adds the new one. */
   #removed = new RemovedSites();
   #config: ProxyConfig | undefined;
   #written: readonly Site[] = [];
@@ -108,6 +115,7 @@ export class ProxyHook implements TaskHook {
           this.#position = initialPosition;
           await pause(clock, pollMs.wait, scope);
         });
+      // The last proxy task is gone, or this actor stops, so all state is reset. An adapter that failed to load is loaded again later.
       [this.#position, this.#sites, this.#config] = [initialPosition, new Map(), undefined];
       [this.#written, this.#removed] = [[], new RemovedSites()];
       await this.#host?.then(
@@ -129,6 +137,7 @@ export class ProxyHook implements TaskHook {
     const { feed, version, changed, hosts, gateway, thumbprint, front = { trusted: [] } } = reply;
     this.#position = { feed, version };
     for (const site of changed) this.#sites.set(site.host, site);
+    // Changes arrive in pages. Only the last one has `hosts`, the list of all sites, and completes the configuration.
     if (hosts === undefined) return;
     const sites = hosts.toSorted().flatMap((host) => this.#sites.get(host) ?? []);
     this.#removed.note(this.#sites.values(), new Set(hosts), clock.now());
@@ -158,11 +167,13 @@ export class ProxyHook implements TaskHook {
     this.#changes.notify();
   }
 
+  /** Starts responding to ACME challenges, with which certificates are obtained. */
   async #listen(): Promise<void> {
     const host = await this.host();
     if (this.#config) await host.listen(this.#config);
   }
 
+  /** Returns the adapter that writes the proxy's files and observes its containers. It is loaded on first use. */
   host(): Promise<ProxyHost> {
     return (this.#host ??= this.#load());
   }

@@ -12,7 +12,7 @@ import { dropMs } from './networks.ts';
 
 /** How long a sidecar's stop is assumed to last, unless its replacement starts earlier, ms. */
 const sidecarStopMs = 15_000;
-/** How long a starting task waits while its sockets cannot be listed. */
+/** How long a starting task waits while its sockets cannot be listed, ms. A `guarded` task then fails, and others count as running. */
 const unlistedMs = { guarded: 30_000, others: 3_000 } as const;
 
 /**
@@ -23,6 +23,7 @@ export class SocketsHook implements TaskHook {
   readonly #ports: UplinkPorts;
   readonly #host: () => Promise<ProxyHost>;
   readonly #watches = new Map<string, SocketWatch>();
+  /** Whether listing sockets has ever succeeded on this node. */
   #hasListed = false;
 
   constructor(ports: UplinkPorts, host: () => Promise<ProxyHost>) {
@@ -37,10 +38,11 @@ export class SocketsHook implements TaskHook {
   }
 
   async started(task: Task, scope: AbortSignal): Promise<void> {
+    // A sidecar has an `owner`, whose network it shares. Now that it runs, the owner's ports are reported as open again.
     this.#watches.get(task.owner?.id ?? '')?.closeFor(0);
     if (task.proxyRole !== 'backend') return;
-    // A task of which nothing is known must not replace one that works. But on a node that has never been able to list sockets,
-    // updates continue without that check.
+    // A task that a rolling update has created (`byUpdate`) must not replace a working one while its ports are unknown. But on a node
+    // that has never been able to list sockets, updates continue without that check.
     const isGuarded = task.byUpdate === true && this.#hasListed;
     const timeoutMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
     const outcome = await this.#watchOf(task).waitUntilPassed(timeoutMs, scope);
@@ -62,6 +64,7 @@ export class SocketsHook implements TaskHook {
     if (wasOpen) await pause(this.#ports.clock, dropMs, scope);
   }
 
+  /** Waits for the task's open requests. A sidecar drains its owner instead, whose ports are reported as closed meanwhile. */
   async draining(task: Task, scope: AbortSignal): Promise<void> {
     const ownerWatch = this.#watches.get(task.owner?.id ?? '');
     const routed = ownerWatch?.task ?? task;

@@ -141,6 +141,7 @@ export interface Executor {
   watchNetworks?(onChange: () => void, scope: AbortSignal): Promise<void>;
   /** Pings the engine once. Rejects with its error. A hanging engine may respond late. */
   check(scope: AbortSignal): Promise<void>;
+  /** Waits until the engine is available. */
   ready(scope: AbortSignal): Promise<void>;
 }
 

@@ -13,6 +13,7 @@ export interface ImageProgress {
 
 export interface LocatedImage {
   readonly id: string;
+  /** Whether the requested name refers to this image. A newer build may have taken it. */
   readonly hasName: boolean;
 }
 

@@ -59,6 +59,7 @@ export class OwnAlerts {
     const { targets: stored, silencedUntil = 0 } = alertingOf(view) as Alerting;
     const [found, now] = [await this.#problems(), wallNow()];
     const open = this.#tracker.next(view, found, this.#state.open, now, now < silencedUntil);
+    // The targets' settings come from the store. Their delivery state, such as the alerts sent so far (`told`), is this manager's own.
     const targets = stored.map(({ name, type, secret, syntax }) => ({
       told: [],
       ...this.#state.targets.find((one) => one.name === name),
@@ -85,6 +86,7 @@ export class OwnAlerts {
     );
     const isSent = ({ kind }: Found): boolean =>
       this.#state.open.some((alert) => alert.kind === kind);
+    // All managers see a swarm-wide problem, so only one reports it. A manager that has the alert open keeps it until it is resolved.
     const isFirst = found.some(isOfSwarm) && (await this.#hasLowestReachableId());
     const host = hostOfNode(view, nodeId);
     return found

@@ -23,7 +23,7 @@ export const checkEveryMs = (view: View): number => Math.max(5_000, view.count('
 export const isAlerting = (view: View): boolean =>
   (alertingOf(view)?.targets.length ?? 0) > 0 && !isDrill(view) && !isRestoring(view);
 
-/** Sends each target its next message, if it has one. Never rejects. */
+/** Sends each target its next message, if it has one. Targets of type `heartbeat` get a ping if `isHeartbeatDue`. Never rejects. */
 export function sendDue(
   { sendAlert, report }: Pick<ManagerOptions, 'sendAlert' | 'report'>,
   view: View,

@@ -50,6 +50,7 @@ export interface LeaderCommandsPorts
 
 type DecideCommand = (...args: Parameters<Decide<unknown>>) => Decision;
 
+/** Commands that may need a response from an external CA before they can be decided. */
 const caCommands: ReadonlySet<string> = new Set(['cluster.update']);
 
 /** Runs clients' commands on the leader: it gathers what a decision needs from outside the store, and proposes it to the committer. */
@@ -75,10 +76,12 @@ export class LeaderCommands {
     const { committer, report, newJoinToken, newUnlockKey, random, diskSpace } = this.#ports;
     const refused = diskFullFault(name, diskSpace());
     if (refused !== undefined) throw refused;
+    // This is a bus client's lease on a consumer or an actor, not the leader lease.
     const renewed = name === 'lease.hold' ? this.#renew(body) : undefined;
     if (renewed !== undefined) return renewed;
     const sender = senderIn(body);
     const helpers = { newJoinToken, newUnlockKey, random, nextRun, sha256, sender: sender?.by };
+    // This context serves only the dry run that collects the requests to external CAs, so it needs no real IDs.
     const context = { ...helpers, now: committer.now(), newId: () => '' };
     const ca = caCommands.has(name)
       ? await this.#ports.ca?.inquire(command, body, context)
@@ -88,9 +91,11 @@ export class LeaderCommands {
     const cause = sender && { command: name, ...sender };
     const decide: DecideCommand = (view, ctx) =>
       decideOnce(command, view, { ...ctx, ...helpers, ...(ca && { ca }), networkPlugin }, body);
+    // A consumer's acknowledgement may wait briefly to share a record with other writes, which a record of its own would delay.
     const done = await tracer.run(name, traceparentIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent, canWait: name === 'consumer.ack' }),
     );
+    // `service.load` pushes a custom metric, which the autoscaler keeps in memory only.
     if (name === 'service.load') this.#ports.autoscaler.takeLoad(done.result as SentLoad);
     const about = { command: name, id: idOf(body) ?? idOf(done.result), index: done.index };
     report('command', about, 'debug');
@@ -118,6 +123,7 @@ export class LeaderCommands {
     try {
       return await committer.propose((view, ctx) => {
         const decision = decide(view, ctx);
+        // `rehearsed` holds the changes of a dry run, which are checked like real ones.
         const ports = newMeshPorts(view, decision.rehearsed ?? decision.changes);
         if (ports.length > 0) throw new UncheckedPorts(ports);
         return decision;

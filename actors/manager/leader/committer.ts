@@ -47,6 +47,7 @@ export interface CommitterPorts extends Pick<Runtime, 'clock' | 'wallNow' | 'new
   readonly onCrash: (error: unknown) => void;
 }
 
+/** A proposal whose caller waits for its outcome. With `always`, it gets a record even if it changes nothing. */
 interface Waiting {
   readonly decide: Decide<unknown>;
   readonly always: boolean;
@@ -88,11 +89,12 @@ export class Committer {
   #queue: Waiting[] = [];
   /** Proposals with `canWait` that wait to share a record with other proposals. */
   readonly #piggybacking: Waiting[] = [];
+  /** Until when proposals with `canWait` wait for another proposal's record, on the clock, ms. */
   #busyUntil = 0;
   /** The committed state plus the decisions of the record being written. */
   #draft: Store;
   #epoch: number;
-  /** The last record that the draft has. */
+  /** The index of the last committed record that the draft contains. */
   #end: number;
   #running = false;
   /** Resolves when no record is in flight any longer. */
@@ -193,7 +195,7 @@ export class Committer {
     this.#running = true;
     try {
       while (this.#queue.length > 0 && this.#stopped === undefined) {
-        // Records in a closed generation are void.
+        // The log is closed when a new one, the next generation, replaces it. Records appended after that would not count.
         if (isClosed(this.#ports.replica.store, this.#ports.generation)) return this.#depose();
         await this.#commitBatch();
       }
@@ -209,6 +211,7 @@ export class Committer {
     const { replica } = this.#ports;
     const index = replica.store.index + 1;
     assert(this.#end === index - 1, `record ${index - 1} is of another writer than this leader`);
+    // The log's time never goes backwards.
     const at = Math.max(replica.at, this.now());
     const decided = this.#decide(index, at);
     try {
@@ -224,6 +227,7 @@ export class Committer {
   async #commit(index: number, at: number, decided: Decided): Promise<void> {
     const { replica } = this.#ports;
     const { responses, changes, packed, causes, traces } = decided;
+    // Without changes no record is needed, unless another manager may have written: only an append then proves that the state is current.
     const idle = changes.length === 0 && !responses.some((a) => a.waiting.always);
     if (idle && this.#ports.isNewest()) return this.#settle(responses, replica.store.index);
     const entry: LogEntry = {
@@ -249,10 +253,11 @@ export class Committer {
       replica.commit({ seq: index, data }, entry);
       return this.#settle(responses, index);
     }
-    // The journal may be closed by now: the next catch-up, if there is one, brings the record.
+    // The committer has stopped and the journal may be closed, so it does not apply the record itself. The replica's next catch-up may.
     if (writeResult === 'written' && (await this.#isApplied(index)))
       return this.#settle(responses, index);
-    // Refusals fail with the rest: they may have been decided on an older state.
+    // `noLeader` tells the caller that nothing was done, and `lostLeadership` that the outcome is unknown. A decision that threw gets
+    // `noLeader` instead of its own error, because it may have seen an outdated state.
     for (const response of responses)
       response.waiting.reject(
         writeResult === 'lost' || 'error' in response ? noLeader() : lostLeadership(),
@@ -288,6 +293,7 @@ export class Committer {
           waiting.origin,
           freeBytes,
         );
+        // A decision that does not fit waits for the next record. If it is the first of this one, it can never fit.
         if (decision === undefined && responses.length > 0) break;
         if (decision === undefined) throw tooLarge();
         const [first, count] = [changes.length, decision.changes.length];
@@ -302,6 +308,7 @@ export class Committer {
         responses.push({ waiting, error });
       }
       this.#queue.shift();
+      // Once a regular proposal is part of a record with changes, those that wait to share a record join it.
       if (changes.length === 0 || waiting.origin.canWait) continue;
       this.#busyUntil = this.#ports.clock.now() + piggybackWaitMs;
       this.#queue.push(...this.#piggybacking.splice(0));

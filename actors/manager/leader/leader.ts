@@ -87,6 +87,7 @@ const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconcil
   hostPathsOf(ports),
   nodeDisksOf(ports),
   predecessorsOf(ports),
+  // "Evidence" is the failed task that a service keeps for its logs.
   evidenceOf(ports),
   jobBuildsOf(ports),
   new VolumeTransfers(ports),
@@ -95,7 +96,10 @@ const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconcil
   new RecoveryState(ports),
 ];
 
-/** One manager's time as the leader, from its claim to its end: the lease, commands, reconcilers and the dispatcher. */
+/**
+ * One manager's time as the leader (a "term"), from its election to its end. It wires up the commands, the reconcilers, the dispatcher
+ * and the lease, which is held while a majority of the managers acknowledges this leader's heartbeats.
+ */
 export class Leader {
   readonly term: LeaderTerm;
   readonly commands: LeaderCommands;
@@ -242,6 +246,7 @@ export class Leader {
     this.#dispatcher?.excuseNodes(except);
   }
 
+  /** Handles the lease's events. If a manager falls silent, the nodes on its server must reconnect, so they get more time. */
   #onLease(event: LeaseChange): void {
     if (event.type === 'silent') return this.#dispatcher?.excuseNodes(event.manager);
     if (event.type === 'heartbeat') {

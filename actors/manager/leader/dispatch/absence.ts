@@ -53,6 +53,7 @@ export async function awaitReturn(
   await until(switchMsMax(view.count('node')));
   if (!hadServer()) return until(longestMs);
   const addr = view.node(nodeId)?.status.addr ?? '';
+  // `probeHost` resolves with `daemon` if natswarm still responds at the node's address.
   const mayWait = (): boolean => !scope.aborted && clock.now() < cutAt + longestMs;
   while (mayWait() && (await ports.probeHost(addr)) === 'daemon')
     await pause(clock, probeEveryMs, scope);
@@ -65,6 +66,8 @@ async function mayBeSearching(ports: AbsencePorts, nodeId: string): Promise<bool
   if (isOtherManager && clock.now() - (acknowledgedAt(nodeId) ?? -Infinity) > managerAwayMs)
     return false;
   try {
+    // Any cheap request would do. A reply means that the node has just reconnected, and "no responder" that it is not connected yet.
+    // A timeout means that it has a connection but is silent, so it is not searching.
     await bus.request(subjects.node(nodeId, 'tree'), { rows: 1 }, requestTimeoutMs);
     return true;
   } catch (error) {

@@ -45,6 +45,7 @@ export class DrivenSecrets {
     try {
       return { data: await within(wait, call, () => late), ...(isTemplate && { isTemplate }) };
     } finally {
+      // After a timeout the call is kept for the node's next request.
       if (!wait.aborted) this.#forget(key, call);
     }
   }

@@ -124,6 +124,7 @@ export class NodeMessages {
     background(responded, report, 'status_not_answered');
   }
 
+  /** Logs a warning if a node has reported the status of other nodes' tasks. */
   #reportForeign(member: string, [task, ...others]: readonly string[]): void {
     if (task === undefined) return;
     const error = 'tasks of other nodes are not its to report';
@@ -131,6 +132,7 @@ export class NodeMessages {
     this.#ports.report('status_refused', { member, error, task, tasks }, 'warn');
   }
 
+  /** Serves an object that a node's task needs, such as a secret or config. Bus certificates are signed, and driver secrets fetched. */
   #onDependency({ subject, body, reply }: BusMessage): void {
     const responded = respond(reply, async () => {
       const request = dependencyRequestFrom(body);
@@ -188,6 +190,7 @@ function checkedHello(body: unknown): Hello {
   }
 }
 
+/** When a node's last heartbeat was passed on, and the one that waits for its turn. */
 interface Heard {
   readonly at: number;
   readonly pending?: Heartbeat;

@@ -65,7 +65,7 @@ const changed = {
     params: ({ event }: { event: Extract<NodeEvent, { type: 'changed' }> }) => event.ids,
   },
 };
-/** Missed heartbeats after which a node counts as silent while others are lost. */
+/** Missed heartbeats after which a node is `late`. It then counts as silent in decisions about other nodes that are declared down. */
 const lateHeartbeats = 2;
 const noteHeartbeat = { type: 'noteHeartbeat', params: heartbeatOf } as const;
 const noteEngine = { type: 'noteEngine', params: heartbeatOf } as const;
@@ -100,10 +100,10 @@ const awaitReturn = {
 } as const;
 
 /**
- * One node as the leader sees it: its session (hello, the full set, then numbered increments) and its silence.
- * It lives as long as the leader; a new leader waits `graceMs` for the hello. A node that sends heartbeats without a session is
- * prompted for one. No node counts as lost while this leader is disconnected or has a backlog of messages, nor while the node may be
- * searching for a server.
+ * One node as the leader sees it: its session and its silence. The node opens a session with a "hello" request, and then gets the full
+ * set of its task assignments, followed by numbered increments. The actor lives as long as the leader; a new leader waits `graceMs` for
+ * the hello. A node that sends heartbeats without a session is prompted for one. No node counts as lost while this leader is
+ * disconnected or has a backlog of messages, nor while the node may be searching for a server.
  */
 export const nodeMachine = setup({
   types: { context: {} as NodeContext, events: {} as NodeEvent, input: {} as NodeInput },
@@ -124,12 +124,15 @@ export const nodeMachine = setup({
     recordHeartbeat: provided(),
     queueChanges: ({ context }, ids: readonly string[]) => context.feed?.add(ids),
     noteHeartbeat: ({ context }, { seq }: HeartbeatEvent) =>
+      // A heartbeat without a number acknowledges everything.
       context.feed?.acknowledge(seq ?? Number.MAX_SAFE_INTEGER),
   },
   guards: {
+    // Passes while this leader is disconnected or lacks the lease.
     isDeaf: () => false,
     offBus: (_, params: { connected: boolean }) => !params.connected,
     ownHeartbeat: ({ context }, { session }: HeartbeatEvent) => session === context.session,
+    // Passes for a heartbeat of this session which shows that the last assignment got lost.
     stalledHeartbeat: ({ context }, heartbeat: HeartbeatEvent) =>
       heartbeat.session === context.session &&
       heartbeat.seq !== undefined &&
@@ -164,6 +167,7 @@ export const nodeMachine = setup({
     },
   },
   states: {
+    // This leader receives no messages, so the node's silence means nothing.
     blind: {
       on: {
         bus: [
@@ -172,11 +176,13 @@ export const nodeMachine = setup({
         ],
       },
     },
+    // The node has no session, and gets the grace period to send a hello.
     unseen: {
       always: { guard: 'isDeaf', target: 'blind' },
       on: { heartbeat: { actions: 'prompt' } },
       after: { grace: 'unheard' },
     },
+    // The grace period has passed without a hello. The node is lost unless its silence has another explanation.
     unheard: {
       on: { heartbeat: { actions: 'prompt' } },
       invoke: awaitReturn,
@@ -199,14 +205,17 @@ export const nodeMachine = setup({
     active: {
       on: { ...inSession, overdue: 'late' },
     },
+    // Heartbeats are overdue. Any heartbeat of the session leads from this state and the next two back to `active`.
     late: {
       on: inSession,
       after: { silence: 'suspect' },
     },
+    // The heartbeat timeout has passed, but a heartbeat may still be queued in this process.
     suspect: {
       on: inSession,
       after: { lastCall: 'behind' },
     },
+    // Waits until this leader has handled its backlog, and the node has had time to reconnect.
     behind: {
       on: inSession,
       invoke: awaitReturn,
@@ -230,7 +239,7 @@ export const nodeMachine = setup({
       },
     },
     down: { on: { heartbeat: { target: 'returning', actions: 'prompt' } } },
-    // Bounded, because a node can send heartbeats without ever completing a hello.
+    // A node that is down sends heartbeats again, so its hello is expected. The wait is bounded, because it may never complete one.
     returning: { on: { heartbeat: { actions: 'prompt' } }, after: { nextHello: 'sessionless' } },
     sessionless: { on: { heartbeat: { actions: 'prompt' } } },
   },
@@ -284,7 +293,7 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
     },
     guards: { isDeaf: () => !ports.isReceiving() },
     delays: {
-      // two periods: when the first of several nodes lost together is declared down, the others are late
+      // The rest of the heartbeat timeout, which counts from the last heartbeat.
       silence: ({ context }) => context.lastHeartbeat.at + context.period.silenceMs - clock.now(),
     },
   });

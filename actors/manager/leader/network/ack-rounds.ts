@@ -14,8 +14,8 @@ interface Round {
 }
 
 /**
- * First pause before the state is sent again, which doubles each time, and the longest wait for nodes, ms. A busy node still sends
- * clients to a task that is about to stop; a lost one is declared down by then.
+ * First pause before the state is sent again, which doubles each time, and the longest wait for nodes, ms. The wait matters because a
+ * busy node keeps sending clients to a task that is about to stop. A lost node is declared down by the end of it.
  */
 const resendMs = 300;
 const limitMs = 3_000;
@@ -40,6 +40,7 @@ export class AckRounds {
       let timer: number;
       const wait = (ms: number, leftMs: number): void => {
         timer = clock.setTimeout(() => {
+          // At the time limit the round ends, unless `giveUp` declines: then the wait starts over.
           if (ms >= leftMs && giveUp(missing)) return end();
           if (ms < leftMs) wait(Math.min(2 * ms, leftMs - ms), leftMs - ms);
           else wait(resendMs, limitMs);

@@ -124,6 +124,7 @@ class NetworkFeed {
     if (mayServe()) bus.publish(subjects.node(nodeId, 'network'), { ...term, ...news });
   }
 
+  /** Sends a node the rows that it lacks of the requested table. If it names none of its networks, it gets the list of their tables. */
   #onTables({ subject, body }: BusMessage): void {
     const nodeId = subjects.agentOf(subject);
     const request = tablesRequestFrom(body);
@@ -189,7 +190,7 @@ type AttachmentPorts = Pick<TermPorts, 'replica' | 'committer' | 'clock' | 'repo
 /** How long an attachment waits for the allocator and the scheduler, ms. */
 const attachTimeoutMs = 10_000;
 
-/** Creates the task that attaches a container of the node to networks. Rejects with a `Fault`. */
+/** Creates the task that attaches a standalone container (`docker run --network`) to swarm networks. Rejects with a `Fault`. */
 async function createAttachment(
   ports: AttachmentPorts,
   nodeId: string,

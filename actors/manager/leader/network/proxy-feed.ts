@@ -40,11 +40,14 @@ export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
 /** Serves routes and certificates to the nodes that run a proxy, by long polling, and records their checks. */
 export class ProxyFeed {
   readonly #ports: ProxyFeedPorts;
+  /** Identifies this feed. Versions are valid only within one, so a node that last polled another feed gets all sites again. */
   readonly #id: string;
+  /** The sites (the host names that the proxies serve), with the versions of their changes. */
   readonly #sites = new SiteLog();
   /** The newest request of each node. */
   readonly #waiting = new Map<string, SitesRequest & Pick<BusMessage, 'reply'>>();
   readonly #changes = new ChangeSignal();
+  /** Whether `#sites` must be rebuilt from the store. */
   #isStale = true;
 
   constructor(ports: ProxyFeedPorts) {
@@ -72,6 +75,7 @@ export class ProxyFeed {
     ];
     try {
       while (!scope.aborted) {
+        // The update waits while a service that was just written is about to get a backend. Another service may serve its route until then.
         const isEarly = this.#isStale && isBackendDue(replica.store, committer.now());
         if (mayServe() && !isEarly) this.#respond();
         if (!isEarly) await this.#changes.next(scope);
@@ -109,6 +113,7 @@ export class ProxyFeed {
     );
   }
 
+  /** Returns the next changes for a node. Returns undefined if there are none, or if the ACME account or proxy network is not ready. */
   #pageFor({ feed, version }: SitesRequest): SitesReply | undefined {
     const { store } = this.#ports.replica;
     const thumbprint = store.get('proxy', proxyId)?.account?.thumbprint;

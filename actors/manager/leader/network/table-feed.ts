@@ -22,7 +22,7 @@ export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'>
   readonly report: Report;
 }
 
-/** Time for which changes are gathered, ms: the more nodes a network has, the fewer messages each gets. */
+/** Delays that batch changes, ms: the minimum, the interval between messages for each node of the network, and that interval's cap. */
 const gatherMs = 3;
 const gatherMsOfNode = 0.1;
 const gatherMsMax = 500;
@@ -30,7 +30,10 @@ const gatherMsMax = 500;
 const calmMsOfNode = 10;
 const calmMsMax = 5_000;
 
-/** Sends the table of one network to its nodes. It holds digests only, and makes the rows from the state. */
+/**
+ * Sends the table of one network to its nodes. The table's rows describe the network, its nodes and its tasks. This class holds only
+ * their digests, grouped into buckets, and builds the rows from the store when it sends them.
+ */
 export class TableFeed {
   readonly #networkId: string;
   readonly #ports: TableFeedPorts;
@@ -172,7 +175,7 @@ export class TableFeed {
       this.#index = view.index;
       this.#parts.clear();
     }
-    // a change without a predecessor makes the node compare its table, and request the rows that differ
+    // A change that is too large is sent empty. The node then finds that its digest differs, and requests the rows that it lacks.
     const follows = isShort
       ? { since, change: packed }
       : { since: this.#index, change: emptyChange };

@@ -19,6 +19,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   const name = 'alerts';
   const tracker = new AlertTracker();
   let beatAt = 0;
+  /** Commits fields of the stored alerting state, unless they are unchanged. */
   const record = async (
     fieldsOf: (present: Alerting) => Partial<Pick<Alerting, 'open' | 'pending' | 'targets'>>,
   ): Promise<void> => {
@@ -31,6 +32,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
         changes: changesOf(alertingOf(state)),
       }));
   };
+  /** Stores which alerts are open and which problems are still pending, sends the due messages, and stores the delivery results. */
   const work = async (stored: Alerting): Promise<void> => {
     const { open: before, silencedUntil = 0 } = stored;
     const at = now();
@@ -51,7 +53,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   };
   return {
     name,
-    // Its own writes do not wake it, which spaces out the messages.
+    // A recovery, an added or removed target, or a requested test message wakes it. Its own writes do not, which spaces out the messages.
     observe: (applied) =>
       applied.some(
         ({ kind, before, after }) =>

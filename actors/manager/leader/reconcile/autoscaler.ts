@@ -40,6 +40,7 @@ interface Reported extends TaskUsage {
 interface History {
   /** The service version that the demands belong to. A user's change begins a new history. */
   readonly specVersion: number;
+  /** The replica counts that recent measurements have called for. */
   readonly demands: readonly Demand[];
   /** The errors from reading the service's custom metric since it was last known. */
   readonly errors?: readonly string[] | undefined;
@@ -76,10 +77,12 @@ export class Autoscaler implements ClusterReconciler {
     return this.#admission.listen('usage', (message) => this.#receive(message));
   }
 
+  /** Stores a custom metric that a bus client has pushed for a service. */
   takeLoad({ id, load }: SentLoad): void {
     if (this.#histories.has(id)) this.#sent.set(id, { load, at: this.#ports.now() });
   }
 
+  /** Tracks changed services and forgets deleted objects. Returns true, which triggers a plan, if more services are autoscaled now. */
   readonly observe = (applied: readonly Applied[]): boolean => {
     const before = this.#histories.size;
     for (const { kind, id, after } of applied)
@@ -94,6 +97,7 @@ export class Autoscaler implements ClusterReconciler {
     return this.#histories.size > before;
   };
 
+  /** Scales services up from zero if a client waits ("wake"), down to zero if they are idle ("sleep"), and otherwise by their load. */
   readonly plan = async (): Promise<PlanOutcome> => {
     const now = this.#ports.now();
     if (now >= this.#measuredAt + scaleEveryMs) this.#measureAll(now);
@@ -141,6 +145,7 @@ export class Autoscaler implements ClusterReconciler {
     }
   }
 
+  /** Returns the service's history with one more measurement. */
   #measure(
     service: Service,
     history: History,
@@ -171,6 +176,7 @@ export class Autoscaler implements ClusterReconciler {
       ...history,
       demands: next === undefined ? demands : withDemand(demands, next),
       errors: isKnown && error === undefined ? [] : failed,
+      // The service is not idle while a node's count is missing, no task runs yet, or requests may be waiting in the HTTPS proxy.
       usedAt:
         silent !== undefined || running.length === 0 || isAwaited(this.#ports.view, service)
           ? now

@@ -86,7 +86,7 @@ export class CaReconciler implements ClusterReconciler {
       this.notify(nodeId, true, this.#ports.tools.issuerOf(wantedRootPem(cluster)));
   }
 
-  /** Notifies nodes of new roots and managers at once. */
+  /** Notifies nodes at once of their new role, and of new root certificates and managers. Returns whether a rotation may advance. */
   readonly observe = (applied: readonly Applied[]): boolean => {
     for (const change of applied)
       if (
@@ -124,7 +124,11 @@ export class CaReconciler implements ClusterReconciler {
     this.notify(nodeId, true, tools.issuerOf(wantedRootPem(cluster)));
   }
 
-  /** Sends one node its membership notice. Repeated after its next hello. */
+  /**
+   * Sends a node the root certificates, the managers and its role. This is repeated after its next hello, which opens a session.
+   * @param renew whether the node should renew its certificate
+   * @param issuer the root that should sign the new certificate
+   */
   notify(nodeId: string, renew: boolean, issuer?: IssuerId): void {
     const { bus, view, term } = this.#ports;
     const membership = membershipOf(view);

@@ -32,10 +32,14 @@ export interface CertificatesPorts extends ReconcilerPorts {
 /** Poll interval and timeout for the proxies to load an ACME token, ms. The order then proceeds, as the CA may reach a faster proxy. */
 const tokenMs = { poll: 250, limit: 20_000 } as const;
 
-/** Obtains and renews the certificates of the proxy's sites. Orders run beside the plans, so a slow one delays no other. */
+/**
+ * Obtains and renews the TLS certificates of the HTTPS proxy's sites (host names), from an ACME CA or from a user's secret. Orders run in
+ * the background, so a slow one delays no other. A recovery drill, which is a trial restore of the swarm, orders none.
+ */
 export class Certificates implements ClusterReconciler {
   readonly name = 'certificates';
   readonly #ports: CertificatesPorts;
+  /** The host names whose orders are in progress. */
   readonly #running = new Set<string>();
   #isRegistering = false;
 
@@ -78,6 +82,7 @@ export class Certificates implements ClusterReconciler {
     return { gone: false, idle: result.orders.length === 0, wakeAt: result.wakeAt };
   };
 
+  /** Registers the ACME account with the CA. The result is dropped if the settings have changed meanwhile. */
   async #register(issuer: SiteCertificates, acme: AcmeSettings & AcmeAccount): Promise<void> {
     this.#isRegistering = true;
     try {
@@ -94,6 +99,7 @@ export class Certificates implements ClusterReconciler {
     }
   }
 
+  /** Stores the token of an ACME challenge, and waits until the proxies have loaded it, or until the timeout. */
   async #publish(order: Order, token: string): Promise<void> {
     const { propose, view, clock } = this.#ports;
     await propose((state) => ({ changes: challengeBegun(state, order, token), result: undefined }));

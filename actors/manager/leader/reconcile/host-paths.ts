@@ -27,6 +27,7 @@ interface Report {
 export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconciler {
   const { bus, view, now } = ports;
   const name = 'host-paths';
+  /** IDs of the services that may have such bind mounts. */
   const ids = new Set([...view.list('service')].filter(mayHaveHostPaths).map(({ id }) => id));
   /** The nodes' latest reports, by task ID. */
   let reports = new Map<string, Report>();
@@ -48,6 +49,7 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     reports.set(task.id, { storages: new Map(found), at: now() });
   }
 
+  /** Reports whether a change calls for a plan. It also keeps `serviceIds` up to date, so it must be called for every change. */
   function isRelevant(change: Applied): boolean {
     const { kind, id, before, after } = change;
     if (kind === 'task')

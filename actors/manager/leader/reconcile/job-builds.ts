@@ -31,6 +31,7 @@ export function jobBuildsOf(
       .then(hasBuildFrom, () => undefined);
   };
 
+  /** Resolves with `present` or `gone`, or with undefined if no node reports the build but some have not responded. */
   const stateOf = async (image: string, build: ContainerSpec) => {
     if (await hasBuild(holders.get(image) ?? '', build)) return 'present';
     const ids = Array.from(view.list('node'), ({ id }) => id);

@@ -47,9 +47,10 @@ export class Leases implements ClusterReconciler {
       planLeases(view, now, (lease) => this.#silentMs(lease)),
     );
 
+  /** Returns the time since the holder's last renewal, or since this leader first checked the lease, ms. */
   #silentMs({ id, holder }: Lease): number {
     const { view, clock } = this.#ports;
-    // the plan sees changes that are not committed yet, and the note is still that of the former holder
+    // The plan may see a new holder that is not committed yet, while `#renewedAt` still has the former holder's time.
     if (view.get('lease', id)?.holder?.since !== holder?.since) return 0;
     if (!this.#heardAt.has(id)) this.#heardAt.set(id, clock.now());
     return clock.now() - (this.#heardAt.get(id) as number);

@@ -31,6 +31,7 @@ export interface LogServersPorts extends ReconcilerPorts, Pick<Runtime, 'clock'>
   readonly emit: (event: LogServersEvent) => void;
 }
 export type LogServersEvent =
+  /** Another manager should lead, because this one is being demoted. */
   | { readonly type: 'yield' }
   /** The log's servers are lost, and this is the only manager that counts: it continues alone. */
   | { readonly type: 'stranded' };
@@ -40,7 +41,13 @@ const checkMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as cons
 /** A joining manager whose server is down for this long has failed, ms. The log then continues without it. */
 const strandedMs = 8_000;
 
-/** Marks managers as reachable or not, and moves the state log's replicas to the right nats-servers, one step at a time. */
+/**
+ * Marks managers as reachable or not, and moves the state log's replicas to the right nats-servers, one step at a time.
+ * - The log's "form" is `alone` (one server) or `several` (clustered). nats-server cannot convert between them, so a change of form
+ * closes the log and begins a new one, the next "generation".
+ * - A "survey" is the servers' report on the log's replicas and on which server leads them.
+ * - A "voter" is a manager that has finished joining, and takes part in elections.
+ */
 export class LogServersReconciler implements ClusterReconciler {
   readonly name = 'log-servers';
   readonly #ports: LogServersPorts;
@@ -82,7 +89,7 @@ export class LogServersReconciler implements ClusterReconciler {
     const { view, nodeId, group, now } = this.#ports;
     await this.#noteReachability();
     const alone = formOf(view).form === 'alone';
-    // without a survey the plan waits, and gives that as its reason
+    // If the survey fails, the planned step is to wait, with that as its reason.
     const survey = alone ? undefined : await group?.survey().catch(() => undefined);
     const step = group === undefined ? none : planMembers(view, nodeId, survey);
     await this.#runStep(step, survey);
@@ -95,6 +102,7 @@ export class LogServersReconciler implements ClusterReconciler {
     };
   }
 
+  /** Returns the pause before the next plan. It starts short while some manager is not a voter yet, because its join waits. */
   #pauseMs(isIdle: boolean): number {
     const { view, clock } = this.#ports;
     const sinceMs = clock.now() - this.#changedAt;
@@ -131,6 +139,7 @@ export class LogServersReconciler implements ClusterReconciler {
             ? []
             : [patchNode(step.nodeId, { manager: { ...manager, leaving: true } })];
         });
+      // Ends a manager's membership of the log: it becomes a worker, or joins again.
       case 'release':
         report('manager_released', { member: step.nodeId });
         return this.#commit(survey, step, (view) => {
@@ -143,6 +152,7 @@ export class LogServersReconciler implements ClusterReconciler {
       case 'replicas':
         report('log_copies', { copies: step.count });
         return group?.setReplicas(step.count);
+      // Moves the stream's leadership, because its server leaves, or so that one host does not lead both the stream and the swarm.
       case 'lead-elsewhere':
         return group?.transferLeadership();
       case 'yield':
@@ -202,6 +212,7 @@ export class LogServersReconciler implements ClusterReconciler {
     const { nodeId, clock, acknowledgedAt, isAbsent } = this.#ports;
     if (id === nodeId) return 'reachable';
     const now = clock.now();
+    // A new voter has had no chance to acknowledge a heartbeat, so its silence counts from when it became one.
     const lastMs = Math.max(acknowledgedAt(id) ?? 0, this.#votersSince.get(id) ?? now);
     return isAbsent(id) || now - lastMs >= termMs.unreachable ? 'unreachable' : 'reachable';
   }
@@ -216,6 +227,7 @@ export class LogServersReconciler implements ClusterReconciler {
     if (group === undefined || now < this.#nextStrandedCheckAt || formOf(view).form === 'alone')
       return;
     if (placedManagers(view).some((node) => isVoter(node) && node.id !== nodeId)) return;
+    // No other check starts while the survey runs.
     this.#nextStrandedCheckAt = Number.POSITIVE_INFINITY;
     // of several joiners, the one with the log's copy may be lost while the others reply
     const hasStreamLeader = await group.survey().then(

@@ -28,6 +28,7 @@ export const nodePlans = (mayBeBack: (nodeId: string) => boolean): ObjectReconci
   isGone: (view, id) => view.node(id) === undefined,
 });
 
+/** Yields the IDs of the nodes whose tasks are in a grace period, in which they are not replaced. `heldUntil` is when the next ends. */
 function* inGrace(nodes: Iterable<Node | undefined>): Iterable<string> {
   for (const node of nodes) if (node?.heldUntil !== undefined) yield node.id;
 }
@@ -35,6 +36,7 @@ function* inGrace(nodes: Iterable<Node | undefined>): Iterable<string> {
 /** Reports whether a node has tasks or a pending deadline. Others need no plan, as the scheduler already avoids nodes by their state. */
 function needsActor(view: View, id: string): boolean {
   const node = view.node(id);
+  // The deadlines concern a grace period, a flapping node's cooldown, and the note that a node was refused for its old version.
   if ((node?.heldUntil ?? node?.restUntil ?? node?.refusedAt) !== undefined) return true;
   for (const _ of view.tasksOfNode(id)) return true;
   return false;

@@ -30,6 +30,7 @@ export class PluginNetworks implements ClusterReconciler {
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
+    // A network has `plugin.options` once its plugin has allocated it.
     let isNews = false;
     for (const { kind, before, after } of applied) {
       if (kind !== 'network') continue;

@@ -33,6 +33,7 @@ export function predecessorsOf({
     const failures = (due.get(nodeId)?.failures ?? 0) + 1;
     due.delete(nodeId);
     await clear(nodeId).catch((error: unknown) => {
+      // A node with an earlier natswarm version does not know the request, so a retry would not help.
       const isEarlierVersion = error instanceof Fault && error.code === 'InvalidArgument';
       if (!isEarlierVersion) due.set(nodeId, { at: now() + backoffMs(retry, failures), failures });
     });

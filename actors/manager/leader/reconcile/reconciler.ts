@@ -218,6 +218,7 @@ export class Reconcilers {
     const commit = (): Promise<PlanOutcome> =>
       commitPlan(this.#options, about, decide, (state) => isGone(state, key), span?.traceparent);
     const outcome = await stopwatches.plan.time(this.#options.clock, commit, name);
+    // The span of a plan without changes is left unfinished, so that it does not appear in the trace.
     if (!outcome.idle) span?.end();
     if (outcome.wakeAt === undefined) return outcome;
     const repeatAt = this.#options.now() + busyPlanMs;
