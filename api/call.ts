@@ -124,7 +124,7 @@ export interface ObjectUpdate extends ObjectRequest {
   readonly byScaleCommand?: boolean;
 }
 
-/** The actions on objects of one kind, shared by Docker API routes and bus operations. `word` is an object's ID or name. */
+/** The actions on objects of one kind, shared by Docker API routes and bus operations. */
 export interface ObjectActions {
   readonly list: (deps: Deps, request: ListRequest) => Promise<RouteReply>;
   readonly show: (

@@ -52,14 +52,16 @@ export interface VolumeControllers {
 }
 
 /**
- * Connects to the port that every daemon opens, outside of the bus. `host`: the machine refuses, so it runs without its daemon.
- * Resolves within a second, and never rejects.
+ * Connects to the port that every daemon opens, outside of the bus. The result tells what has responded: the `daemon`, only the `host`
+ * (it refuses the connection, so it runs without its daemon), or `nothing`. Resolves within a second, and never rejects.
  */
 export type ProbeHost = (addr: string) => Promise<'daemon' | 'host' | 'nothing'>;
 
 export interface ManagerOptions extends Runtime {
   readonly nodeId: string;
+  /** The number of the state log's stream. A new generation begins when the topology changes, or after `--force-new-cluster`. */
   readonly generation: number;
+  /** The log's topology: `alone` (one manager) or `several` (clustered). */
   readonly form: LogForm['form'];
   /** Whether this manager begins the generation. If so, it abandons the log when no record can be written to it. */
   readonly isFounder?: boolean;
@@ -114,7 +116,7 @@ export type ManagerEvent =
   | { readonly type: 'begun' }
   /** The generation has ended, and `view` shows the next one: nothing is written any longer. Sent once. */
   | { readonly type: 'closed' }
-  /** The log's servers are lost, and no other manager has counted yet: this one must continue alone. Sent once. */
+  /** The log's servers are lost, and no other manager has become a voter yet: this one must continue alone. Sent once. */
   | { readonly type: 'stranded' };
 
 /** Obtains certificates for the HTTPS proxy's sites. Failures are returned as results, not thrown. */

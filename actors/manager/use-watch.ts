@@ -21,7 +21,7 @@ export interface UseWatchPorts extends LoadPorts {
 }
 
 /**
- * Collects the measured load of nodes and tasks while any service is placed by usage. Every manager does so, because
+ * Collects the measured load of nodes and tasks while any service has the label `natswarm.placement=use`. Every manager does so, because
  * `natswarm rebalance` may query any of them, and so that a new leader knows the load at once.
  */
 export class UseWatch implements RealUse {
@@ -70,6 +70,7 @@ export class UseWatch implements RealUse {
     this.#listen();
   }
 
+  /** Subscribes to the nodes' reports when the first such service appears, and unsubscribes when the last one is gone. */
   #listen(): void {
     const isNeeded = this.#services.size > 0;
     if (isNeeded === this.#ends.length > 0) return;
@@ -88,6 +89,7 @@ export class UseWatch implements RealUse {
       : [];
   }
 
+  /** Stores a node's measured utilization, with the one that its tasks are expected to cause. Smoothing starts from an assumed value. */
   #receiveLoad(nodeId: string, used: number): void {
     const { clock, replica } = this.#ports;
     const node = replica.store.node(nodeId);

@@ -40,6 +40,7 @@ export interface NodePartsOptions {
 
 /** The children of the daemon's supervisor that make it a node of a swarm. */
 export class NodeParts {
+  /** The manager that runs on this node, if any. Callers can wait for it. */
   readonly running: Awaitable<Manager>;
   agent: Agent | undefined;
   readonly #options: NodePartsOptions;
@@ -144,6 +145,7 @@ export class NodeParts {
     if (this.#manager === undefined || hold?.kind !== 'contradiction')
       throw daemonFault('FailedPrecondition', dockerTexts.noContradiction);
     const why = `it diverged from the other managers (${hold.why}), and "natswarm follow" was run`;
+    // The hold `older` marks the disk as rolled back, so the next start archives the state and rejoins.
     await this.#manager.starts.setHold({ kind: 'older', why });
     this.#manager.restart();
   }

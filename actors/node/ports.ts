@@ -13,6 +13,7 @@ import type { JoinAttempt } from './membership/join/joining.ts';
 
 /** A manager's response to a join, and the key that it is for. */
 export interface Joined {
+  /** What the manager has issued: the node's ID, role and certificate, the root certificates, and the managers' addresses. */
   readonly grant: Issued;
   readonly key: string;
 }
@@ -27,7 +28,7 @@ export interface NodeDisk
   identity(): NodeIdentity | undefined;
   /** Writes the node's identity. A join calls it last, so that an interrupted join leaves the node outside the swarm. */
   writeIdentity(identity: NodeIdentity): void;
-  /** Puts a manager's grant into use. */
+  /** Stores the key of a successful join, and the certificates and manager addresses that the node has received. */
   enter(joined: Joined): void;
   /** Reports whether the manager's keys are encrypted with a key that this process lacks. Nothing can be read before `unlock` then. */
   isLocked(): boolean;
@@ -53,12 +54,13 @@ export interface SwarmEntrances {
   initFault(error: unknown): unknown;
   /** Opens the manager's keys. Returns what is wrong with the unlock key; undefined for nothing. */
   unlock(key: string): 'malformed' | 'wrong' | undefined;
-  /** Begins a generation of this manager alone, from its own state. Returns the node's identity in it. */
+  /** For `docker swarm init --force-new-cluster`: begins a new standalone state log from this manager's state. Returns the new identity. */
   force(identity: NodeIdentity): Promise<NodeIdentity>;
   /** Archives the files of a generation of the state log. */
   archiveGeneration(generation: number): void;
-  /** Applies the client's request to the cluster that exists. */
+  /** Returns the changes that apply a `--force-new-cluster` request to the existing cluster. */
   forcedChanges(view: View, identity: NodeIdentity, request: InitRequest): readonly Change[];
+  /** For `docker swarm join`: returns the function that requests a certificate from one manager. */
   join(request: JoinRequest, advertiseHost: string): JoinAttempt<Joined>;
   /** Gets a new certificate for a member whose own is no longer accepted. */
   rejoin(identity: NodeIdentity, request: JoinRequest, scope: AbortSignal): Promise<void>;

@@ -68,7 +68,7 @@ import type { NodePorts } from './ports.ts';
 import { reachOf } from './reach.ts';
 import { probeTunnelOn, trafficModeOn } from '../manager/remote/encryption.ts';
 
-/** How long a request waits for a manager that does not run, ms. */
+/** How long a request waits for a manager that does not run, ms: normally, and while the manager is restarting for a membership change. */
 const managerTimeoutMs = { request: 5_000, changing: 30_000 } as const;
 /** How long to wait for the node's session, ms. A node without a working engine gets none, but can still be a manager. */
 const sessionTimeoutMs = 10_000;
@@ -180,6 +180,7 @@ export class SwarmNode {
     await waitFor(this.#membership.actor, ({ context }) => isMet(context.status), { signal });
   }
 
+  /** Returns this node's swarm status, as `docker info` shows it. */
   local(): LocalState {
     const { current, isLocked } = this.#own;
     const { joining } = this.#steps;
@@ -269,6 +270,7 @@ export class SwarmNode {
   readonly read: Manager['read'] = (options) =>
     this.#withManager((manager) => manager.read(options));
 
+  /** Returns this manager's own copy of the state without asking the leader, so it may be stale. */
   async lastState(): Promise<View> {
     const manager = await this.#awaitManager();
     // A manager that has just started may have a very stale state.
@@ -283,6 +285,8 @@ export class SwarmNode {
       try {
         return await operation(manager);
       } catch (error) {
+        // Retry only if this manager has been stopped or replaced, the node is still in a swarm, and the "no leader" error shows that
+        // nothing was done.
         if (
           manager === this.#parts.running.current ||
           this.#own.current === undefined ||
@@ -375,10 +379,12 @@ export class SwarmNode {
       ? () => undefined
       : watchLoads({ ...this.#ports, bus: current.bus }, listener);
   }
+  /** Returns the IDs of this node's failed tasks whose containers are kept beyond the task history, for their logs. */
   keptTaskIds(): readonly string[] {
     return this.#parts.agent?.keptTaskIds() ?? [];
   }
 
+  /** Returns the measured load of nodes and tasks. */
   realUse(): RealUse {
     return this.#parts.running.current?.realUse ?? unknownUse;
   }
@@ -409,6 +415,7 @@ export class SwarmNode {
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
     const held = this.#parts.blockedReason(this.#status);
     if (held !== '') return Promise.reject(daemonFault('Unavailable', held));
+    // Just after the daemon's start, a request waits for as long as the manager may take to start, unless it has already failed.
     const { request, changing } = managerTimeoutMs;
     const startLeftMs = this.#startedAt + startTimeoutMs - this.#ports.clock.now();
     return this.#parts.running.waitUntilSet(() => {

@@ -26,18 +26,21 @@ export async function authorizeRequest(
   request: Given,
 ): Promise<Given> {
   const { permission } = definition;
+  // Only these two permissions can be limited to certain services or stacks. For the others, the operation alone decides.
   if (permission !== 'service' && permission !== 'logs') {
     requirePermission(client, operation, definition);
     const isOfNetwork = operation.startsWith('network.') && 'id' in request;
     return isOfNetwork ? { id: networkIdOf(await manager.read(), String(request['id'])) } : request;
   }
   if (!('id' in request)) {
+    // A request without an ID is checked against the name and labels in its spec, as when it creates a service.
     // Decode the spec as the API does, which matches field names case-insensitively, like Go.
     const { Name = '', Labels } = decode(serviceType, request['spec']);
     requirePermission(client, operation, definition, { Name, Labels });
     return request;
   }
   const word = String(request['id']);
+  // With a `key`, the request is about a dispatched job, and its `id` is the name of the job's template.
   if ('key' in definition.request && request['key'] !== undefined) {
     requirePermission(client, operation, definition, templateOf(await manager.read(), word), word);
     return request;
@@ -66,6 +69,7 @@ function templateOf(view: View, Name: string): Pick<Service['spec'], 'Name' | 'L
   return { Name, Labels: (jobTemplateNamed(view, Name) ?? job)?.spec.Labels ?? {} };
 }
 
+/** Finds a service by its full ID or its exact name. */
 function serviceOf(view: View, word: string): Service | undefined {
   const named = view.serviceByName(word);
   return view.service(word) ?? (named?.spec.Name === word ? named : undefined);

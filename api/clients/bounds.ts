@@ -52,6 +52,7 @@ export class ClientBounds {
     if (sender.isCutOff) return 'drop';
     const count = openRequestsOf(client) < limits.clientRequestsMax ? 1 : overLimitCost;
     if (sender.messages.take(count, now) && sender.bytes.take(size, now)) return 'accept';
+    // Refusals have a rate limit of their own. A client that exceeds that one too is disconnected.
     if (sender.refusals.take(1, now)) return { refusal };
     sender.isCutOff = true;
     cutOff(client);

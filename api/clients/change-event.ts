@@ -31,7 +31,7 @@ type AppliedTo<K> = Extract<Applied, { readonly kind: K }>;
 
 /**
  * Returns the event for a change, or undefined for an internal change such as the managers' bookkeeping.
- * @param isCommanded a client's command made the change: it always has an event, unless it is of a task
+ * @param isCommanded whether a client's command made the change. It then has an event even if it would otherwise count as bookkeeping.
  */
 export function changeEvent(change: Applied, isCommanded = false): BusEvent | undefined {
   switch (change.kind) {
@@ -43,6 +43,7 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return nodeEvent(change, isCommanded);
     case 'cluster':
       return clusterEvent(change, isCommanded);
+    // A `home` is the record of a local volume. The kind `volume` below is a CSI volume.
     case 'home':
       return volumeEvent(change, isCommanded);
     case 'domain':
@@ -95,6 +96,7 @@ export function lostTaskEvents(
   changes: readonly Applied[],
   view: Pick<View, 'tasksOfNode'>,
 ): readonly BusEvent[] {
+  // A record may change a node several times, so keep its first `before` and its last `after`.
   const nodes = new Map<string, Pick<AppliedTo<'node'>, 'before' | 'after'>>();
   for (const { kind, id, before, after } of changes)
     if (kind === 'node') nodes.set(id, { before, ...nodes.get(id), after });
@@ -226,10 +228,12 @@ const namedEvent = <Kind extends EventKind>(
 ): BusEvent => ({
   kind,
   action,
+  // The name becomes one token of a NATS subject, in which dots separate the tokens.
   name: id.replaceAll('.', '+'),
   data: { id, name: id, ...data },
 });
 
+/** Returns the event for a domain of the HTTPS proxy: its certificate was issued, an attempt to get one failed, or a user changed it. */
 function domainEvent(
   { id, before, after }: AppliedTo<'domain'>,
   isCommanded: boolean,
@@ -244,6 +248,7 @@ function domainEvent(
   return isCommanded ? namedEvent('domain', id, 'updated') : undefined;
 }
 
+/** Returns the event for a local volume: a copy was left behind on a node, a transfer has ended, or a user changed it. */
 function volumeEvent(
   { id, before, after }: AppliedTo<'home'>,
   isCommanded: boolean,

@@ -27,6 +27,7 @@ const limitMs = { logLead: 500, record: 500 } as const;
 export async function handOver(ports: HandoverPorts): Promise<string | undefined> {
   const { clock, finish, group, managers, nodeId, report } = ports;
   if (managers().every((id) => id === nodeId)) return undefined;
+  // Resolves with the work's result, or with undefined if it fails or takes longer than `ms`.
   const within = async <T>(ms: number, work: Promise<T> | undefined): Promise<T | undefined> => {
     const over = new AbortController();
     const late = pause(clock, ms, over.signal).then(() => undefined);

@@ -30,7 +30,10 @@ export type LeadershipEvent =
   /** The log and this manager's state contradict each other. */
   | { readonly type: 'contradicted' }
   | { readonly type: 'heartbeat' }
-  /** The leader has stepped down. The manager that it has named claims at once; it needs the record `index` for that. */
+  /**
+   * The leader has stepped down. `next` is the successor that it has named: this manager, another one, or none ('any'). The successor
+   * claims leadership as soon as it has the leader's last record, `index`.
+   */
   | { readonly type: 'released'; readonly next: 'self' | 'other' | 'any'; readonly index: number };
 interface Context {
   readonly scope: AbortSignal;
@@ -39,10 +42,11 @@ interface Context {
   readonly lastIndex: number;
 }
 
-/** Random pauses, ms: up to `hurryMsMax` after a leader has stepped down, and `retryMs` between two attempts to lead. */
+/** The longest random pause before an attempt to lead after a leader has stepped down, ms. */
 const hurryMsMax = 30;
 /** How long a leader's successor may take until the others try to lead, ms. */
 const successionMs = 400;
+/** The pause between two attempts to lead, ms: `least` plus a random part of `spread`. */
 const retryMs = { least: 200, spread: 400 } as const;
 /** After this many consecutive failures, a warning is logged. Earlier ones are normal: another manager won, or the log is starting. */
 const failuresBeforeWarning = 3;
@@ -79,6 +83,7 @@ export const leadershipMachine = setup({
   guards: {
     isNext: ({ event }, who: 'self' | 'other') => event.type === 'released' && event.next === who,
     isAlone: () => false,
+    /** Passes if a leader's heartbeat has arrived within the election timeout. */
     hears: () => false,
   },
   delays: { backoff: 0, silence: 0, hurry: 0, succession: 0, retry: 0 },
@@ -120,6 +125,7 @@ export const leadershipMachine = setup({
             ],
           },
         },
+        /** The leader has stepped down without naming a successor, so every follower tries to lead soon. */
         hurrying: { after: { hurry: 'preVoting' } },
         /** No pre-vote is needed, because the leader itself has announced the end of its term. */
         succeeding: {
@@ -130,6 +136,7 @@ export const leadershipMachine = setup({
             onError: 'preVoting',
           },
         },
+        /** The leader has named another manager, which gets time to claim leadership. */
         deferring: { after: { succession: 'preVoting' } },
         preVoting: {
           invoke: {

@@ -6,16 +6,19 @@ const never = Number.NEGATIVE_INFINITY;
 const electionMsMax = 12_000;
 
 /**
- * Tracks which leader's heartbeats arrive, and whether this manager supports ("grants") its lease. It supports only the newest epoch,
- * and only from `grantGap` after its last grant to an older one. It remembers nothing across a restart, so it waits as long after one.
+ * Tracks which leader's heartbeats arrive, and whether this manager supports ("grants") its lease. It supports only the leader of the
+ * newest term ("epoch"), and only once `grantGap` has passed since its last grant to an earlier one, so that two leases never overlap.
+ * It remembers nothing across a restart, so it also waits for `grantGap` after one.
  */
 export class LeaseGrant {
   readonly #generation: number;
   #epoch = 0;
   #nodeId = '';
+  /** When the leader's silence began: at its last heartbeat, or at this manager's start. `never` after the leader has stepped down. */
   #lastAt: number;
   /** When a leader was heard last, also if it has stepped down since. */
   #heardAt = never;
+  /** The last grant: when it was given, and to which epoch and leader. */
   #grantedAt: number;
   #grantedEpoch = 0;
   #grantedTo = '';
@@ -61,7 +64,7 @@ export class LeaseGrant {
    */
   release(abdication: Abdication, logEpoch: number): boolean {
     const { generation, epoch, nodeId } = abdication;
-    // The lease of an earlier leader may still run: only its own has ended.
+    // The last grant ends only if it went to this very leader. If it went to an earlier one, that lease may still be running.
     if (
       generation === this.#generation &&
       epoch === this.#grantedEpoch &&

@@ -74,11 +74,12 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       if (reply.epoch > epoch) return sendBack({ type: 'surpassed' });
       freeSpaceLevels.set(manager, reply.room ?? 'enough');
       if (!reply.ok) return;
-      // a manager in another generation replies with the records of that one
+      // Only an `ok` reply is used from here on, because a manager in another generation of the log reports that generation's records.
       kept.set(manager, reply.kept);
       sentAt.set(manager, Math.max(at, sentAt.get(manager) ?? at));
       checkLease();
     };
+    // Heartbeats slow down if nothing was written since the last round, and all managers have acknowledged that round.
     const isAtRest = (others: readonly string[]): boolean => {
       if (lastRound?.index !== index()) return false;
       const { at } = lastRound;

@@ -30,6 +30,7 @@ export type LeaseChange =
   | { readonly type: 'heartbeat' }
   /** A manager has stopped responding. Its server may be down, and with it the connections of nodes. */
   | { readonly type: 'silent'; readonly manager: string }
+  /** The last record that each manager has on its disk, by node ID. */
   | { readonly type: 'kept'; readonly kept: Readonly<Record<string, number>> }
   | { readonly type: 'crashed'; readonly error: unknown };
 
@@ -40,6 +41,7 @@ export class Lease {
   readonly #child: ActorChild<ReturnType<typeof leaseLogic>>;
   /** Number of heartbeats without a subscriber since the manager acknowledged one. */
   readonly #undelivered = new Map<string, number>();
+  /** The managers that have stopped responding, and for which `silent` was emitted. */
   readonly #silent = new Set<string>();
   /** Whether each manager has acknowledged the last heartbeat. Those that have not responded to it are absent. */
   readonly #support = new Map<string, boolean>();
@@ -98,7 +100,10 @@ export class Lease {
     return (this.#undelivered.get(manager) ?? 0) >= termMs.absentHeartbeats;
   }
 
-  /** Resolves when the next leader need not wait for a manager that has just started, or after the longest such wait. Never rejects. */
+  /**
+   * Waits until the other managers could support a new leader at once. One that has just started supports no lease for `grantGap`, so a
+   * handover during that time would leave the swarm without a serving leader. The wait is limited to about that time. Never rejects.
+   */
   async untilReplaceable(): Promise<void> {
     const { clock, managers } = this.#ports;
     const deadline = clock.now() + termMs.grantGap + termMs.heartbeatEvery;
@@ -141,7 +146,8 @@ export class Lease {
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
     this.#responded.notify();
-    // A joining manager misses heartbeats until it has the state, and is present before it acknowledges any.
+    // Reset the count of undelivered heartbeats when the manager acknowledges one. A joining manager is not counted, because it misses
+    // heartbeats until it has the state. For one that has never acknowledged any, every reply shows that it is present.
     const isJoining = !managers().includes(manager);
     if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
       this.#undelivered.delete(manager);

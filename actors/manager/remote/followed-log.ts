@@ -24,8 +24,10 @@ interface Reopened {
 const tails = [16_384, 65_536, 262_144, limits.logTailLinesMax, 'all'].map(String);
 
 /**
- * Follows a log without the gaps that the engine leaves when the log rotates ahead of a slow reader. Where `Backlog` suspects one, it
- * reopens the log at the last line. The earlier read stays open until then, because it may still have lines of deleted files.
+ * Follows a container's log (`docker service logs --follow`) without the gaps that the engine leaves when the log files rotate ahead of a
+ * slow reader. The only trace of a gap is a pause between two lines' timestamps. Where `Backlog` suspects one, the log is reopened at the
+ * last line. The earlier read stays open until then, because it may still have lines of deleted files. If lines are lost, the client gets
+ * a "notice", `{ deletedAfter }`.
  */
 export class FollowedLog {
   readonly #open: (options: LogQuery) => LogRead;
@@ -58,6 +60,7 @@ export class FollowedLog {
     }
   }
 
+  /** Yields a batch's lines, and checks each suspected gap before it continues. */
   async *#pass(batch: readonly LogChunk[]): AsyncGenerator<LogItem, void> {
     for (let unread = batch, isChecked = false; unread.length > 0; isChecked = true) {
       const { lines, rest } = this.#takeUntilSuspect(unread, isChecked);
@@ -79,7 +82,7 @@ export class FollowedLog {
     let [millisecond, time] = ['none', Number.NaN];
     for (const [at, chunk] of batch.entries()) {
       const text = timeOf(chunk.data);
-      // Parsing each line's time would slow down a busy log.
+      // Parsing each line's time would slow down a busy log, so it is parsed only if its first 23 characters (up to the ms) have changed.
       if (text?.startsWith(millisecond) === false)
         [millisecond, time] = [text.slice(0, 23), Date.parse(text)];
       const needsCheck = at > 0 || !isChecked;
@@ -103,6 +106,7 @@ export class FollowedLog {
       ms: next - lastTime,
       fitsFile: this.#backlog.fitsFileBefore(next),
     };
+    // These lines are already known to be deleted, so reopening cannot help. The pause is only remembered as a possible gap.
     const span = this.#span;
     if (span && next < span.until) {
       span.add(pause);
@@ -110,8 +114,11 @@ export class FollowedLog {
     }
     const reopened = yield* this.#reopen();
     const from = reopened ? firstTimeOf(reopened.lines) : next;
+    // The reopened log begins after the next line, so that line's file is deleted, and only the current read still has it.
     const isDeleted = from > next;
+    // The oldest line that was stored when the span began is before both reads, so it is certainly lost.
     const isPassedOver = span !== undefined && span.until < Math.min(from, next);
+    // Whether the pause before the reopened log's first line is long enough for the task to have filled a whole log file.
     const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(from);
     // A read that arrives at the oldest stored line may have skipped to it, but the rotation itself causes a pause too.
     const guess = fitsFile ? pause : span?.likelyGap(isDeleted);
@@ -123,6 +130,7 @@ export class FollowedLog {
     this.#span = until > next ? new DeletedSpan(until) : undefined;
     if (isDeleted && !isPassedOver) this.#span?.add(pause);
     if (reopened === undefined) return rest;
+    // Switch to the new read only if it has lines that the current one has skipped.
     if (from >= next) {
       await this.#close(reopened.read);
       return rest;

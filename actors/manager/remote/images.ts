@@ -112,6 +112,7 @@ export async function pushImage(
   nodeIds: readonly string[],
   pins: readonly PinnedImage[] = [],
 ): Promise<readonly PushOfNode[]> {
+  // `pins` are the builds that an earlier call has chosen. A source with `isPart` is itself still fetching the image.
   const found = onlyPinned(offered, pins);
   if (pins.length === 0 && silent.length > 0)
     throw new Fault(
@@ -132,6 +133,7 @@ export async function pushImage(
     const [first] = fitting;
     if (first === undefined) return { ...none, error: 'the image is for other platforms' };
     const pin = { id: first.id, key: first.key };
+    // The node already has the complete image.
     if (fitting.some((source) => source.nodeId === nodeId && source.isPart !== true))
       return { ...none, pin, state: 'here', percent: 100 };
     const sources = fitting

@@ -149,6 +149,7 @@ export class LeaderRouter<Leader extends Serving> {
       );
       if (reply === undefined) return 'unknown';
       if (reply.ok) return { result: reply.result, index: reply.index };
+      // A reply with `leading: false` is from a manager that does not lead this epoch.
       if ('leading' in reply) return 'not-applied';
       throw faultOf(reply.error);
     };
@@ -185,8 +186,10 @@ export class LeaderRouter<Leader extends Serving> {
   }
 }
 
+/** Stands in for the reply of a manager that does not lead, and so has done nothing with the request. */
 const notTaken = { ok: false, leading: false } as const;
 
+/** Turns the "no leader" error, after which a retry is safe, into undefined. Rethrows any other error. */
 function unlessNotTaken(error: unknown): undefined {
   if (isNoLeader(error)) return undefined;
   throw error;

@@ -22,6 +22,7 @@ export interface PendingForwardsPorts extends Pick<Runtime, 'clock' | 'report'> 
 
 interface PendingForward {
   readonly epoch: number;
+  /** The command's result, once its record has arrived in the local copy of the log. */
   done?: Committed<unknown>;
   timer?: number;
   readonly settle: (outcome: ForwardOutcome<Committed<unknown>>) => void;
@@ -77,6 +78,7 @@ export class PendingForwards {
     });
   }
 
+  /** Notes the results of the forwarded commands that a record names (`done`), and settles all commands that went to an older epoch. */
   #read({ epoch, done }: LogEntry, index: number): void {
     for (const { id, result } of done ?? []) {
       const forward = this.#open.get(id);
@@ -88,6 +90,7 @@ export class PendingForwards {
       if (forward.epoch < epoch) forward.settle(forward.done);
   }
 
+  /** Polls the leader's index, in case its reply was lost, and settles the command once the leader's state has its record. */
   #confirmLater(id: string, forward: PendingForward, done: Committed<unknown>): void {
     const { clock, leaderIndex, report } = this.#ports;
     const confirm = async (): Promise<void> => {

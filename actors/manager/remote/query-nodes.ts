@@ -27,6 +27,7 @@ export async function queryNodes<N, A>(
   let timer = clock.setTimeout(() => end.abort(), limits.imageSearchMs);
   let left = nodes.length;
   const half = Math.floor((left + known) / 2);
+  // Replaces the overall timeout with the stragglers' one, once half of the nodes have finished.
   const hurry = (): void => {
     clock.clearTimeout(timer);
     const limitMs = Math.max(stragglerMs, stragglerFactor * (clock.now() - beganAt));

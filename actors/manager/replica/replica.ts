@@ -44,6 +44,7 @@ export class Replica {
   #at = 0;
   #leader = '';
   readonly #leftOut: LeftOut;
+  /** Tracks the records since the last checkpoint, to decide when the next one is due and how many records stay in the log. */
   readonly #weight: LogWeight;
   #compacting = false;
   /** The last record that is safe on the journal's disk. */
@@ -173,6 +174,7 @@ export class Replica {
 
   /** Syncs the journal. Rejects when the disk fails; the next flush tries again. */
   async flush(): Promise<void> {
+    // A journal that is behind has stopped taking records, so syncing it persists no new ones.
     const seq = this.#journal.isBehind ? this.#persistedIndex : this.#store.index;
     await this.#journal.flush();
     this.#persistedIndex = Math.max(this.#persistedIndex, seq);
@@ -212,6 +214,7 @@ export class Replica {
     }
   }
 
+  /** Replays the journal's records, and passes those of its last `recentMs` to `onRecent`. */
   #load(records: readonly LogRecord[], onRecent?: RecordListener): void {
     const last = records.at(-1);
     const since = last ? decodeEntry(last.data).at - recentMs : 0;

@@ -40,6 +40,7 @@ const addressEveryMs = 5_000;
 const loadEveryMs = 10_000;
 
 export interface AgentFiles {
+  /** Stores the newest leader term that this node has seen, so that it can ignore deposed leaders. */
   readonly terms: AgentOptions['epochStore'];
   managers(): readonly ManagerAddress[];
   writeManagers(managers: readonly ManagerAddress[]): void;
@@ -277,6 +278,7 @@ async function publishLoad(
     bus.publish(subjects.agent(nodeId, 'load'), await load());
 }
 
+/** Checks the machine's addresses periodically. If they have changed, it requests a restart of the node's parts with the new ones. */
 async function watchAddress(
   { ports, identity, emit, runtime, report }: AgentPartOptions,
   scope: AbortSignal,
@@ -318,6 +320,7 @@ export function applyNotice(
     bus.setServers(serversOf(ports, identity()));
   }
   files.writeRoots(notice.roots);
+  // Renew after a promotion or demotion, and when the leader asks for it and the certificate is not from the issuer that it names.
   const hasOtherRole = notice.role !== files.certifiedRole();
   if (hasOtherRole || (notice.renew && !isIssuerOf(notice.issuer, files.tls())))
     runtime.registry.send(renewalAddress, { type: 'renew' });

@@ -39,8 +39,9 @@ export async function untilCopied(
 }
 
 /**
- * How often a manager checks that its server is in the group, and how long it must have been missing, ms. A leader of the
- * servers that has lost the others, and may not have received this one's messages, gives up within half of that time.
+ * Times for checking that this manager's nats-server is in the JetStream cluster, ms: the interval while that is in doubt (`check`), the
+ * interval while it is a member, and how long it must have been missing (`whole`). A JetStream leader that has lost the other servers may
+ * wrongly report it as missing, but gives up within half of that time.
  */
 const forgottenMs = { check: 5_000, checkAsMember: 15_000, whole: 20_000 } as const;
 
@@ -136,6 +137,7 @@ export class GenerationHandover {
     const { founding, joining, form, generation } = own.membership;
     if (isFirst) await servers.create();
     if (founding !== undefined) {
+      // The new stream continues the record numbers of the previous one. The second argument is its number of replicas.
       if (form !== 'several') await servers.create(founding.after + 1, 1);
       else if (!(await this.#foundWithOthers(founding.after + 1, scope))) return false;
       files.keepOnly(generation);
@@ -209,6 +211,7 @@ export class GenerationHandover {
     this.#isLeaving = true;
     if (next.founder !== own.membership.nodeId) {
       await others.begun(next.generation, scope);
+      // Generation 0 means "unknown": the manager restarts, and asks the others which log to join.
       return own.moveTo({ ...own.membership, generation: 0, form: 'several', joining: true });
     }
     const checkpoint = manager.snapshot();
@@ -223,6 +226,7 @@ export class GenerationHandover {
       try {
         await servers.copied(scope);
         const { nodeId, generation } = own.membership;
+        // A "seated" manager is a voter.
         await manager.command('manager.seated', { nodeId });
         if (this.#isLeaving) return;
         report('manager_seated', { generation });

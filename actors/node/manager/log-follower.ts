@@ -76,6 +76,7 @@ export class LogFollower {
       if (membership.generation > 0 && membership.joining === undefined) return;
       const found = bestInformedFirst(await this.#offers(scope));
       if (scope.aborted) return;
+      // The membership has changed during the requests, so the offers must be judged again.
       if (own.membership !== membership) continue;
       const [best] = found;
       if (best !== undefined) {
@@ -127,11 +128,13 @@ export class LogFollower {
    * this one's own key. If the state lacks that key, this manager has it recorded.
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
+    // `knownIndex` is the newest record up to which the peers are known. Offers from an older state prove nothing.
     for (let known = 0; !scope.aborted;) {
       if (this.#suspectsProblem(manager))
         for (const found of await this.#offers(scope)) {
           const { offer } = found;
           const { nodeId, generation } = this.#own.membership;
+          // `offer.current` is the generation that the other manager is in.
           if (offer.current < generation || scope.aborted) continue;
           if (offer.current > generation) return this.#leave(offer);
           known = Math.max(known, manager.view().index);
@@ -147,6 +150,7 @@ export class LogFollower {
     }
   }
 
+  /** Reports whether there is no leader, the state lacks this manager's membership or key digest ("pin"), or a manager is unreachable. */
   #suspectsProblem(manager: Pick<Manager, 'view' | 'leaderId'>): boolean {
     const own = this.#own;
     const { files } = own.ports;
@@ -162,7 +166,10 @@ export class LogFollower {
     );
   }
 
-  /** Requests the peers from a manager of the same generation. Returns the record up to which they are known. */
+  /**
+   * Stores the peers from an offer of the same generation if it is newer, and registers this manager's key if the offer lacks it. Returns
+   * the record up to which the peers are known.
+   */
   async #learn(found: Found, known: number, scope: AbortSignal): Promise<number> {
     const own = this.#own;
     const { files } = own.ports;
@@ -189,6 +196,7 @@ export class LogFollower {
     this.#take(offer);
   }
 
+  /** Stores an offer's autolock setting, signing key and peers, and makes this manager a joiner of the offered generation. */
   #take(offer: LogOffer): void {
     const own = this.#own;
     const { files } = own.ports;

@@ -23,14 +23,17 @@ const foundingTimeoutMs = 30_000;
 const aloneToDo =
   'restore the store, or recover from the journal: docker swarm init --force-new-cluster';
 
-/** One run of this node's manager in one generation of the log, with its connections to its own server. */
+/**
+ * One run of this node's manager in one generation of the state log, with its connections to its own nats-server. A generation is one
+ * JetStream stream. Its "founder" creates it, and its `form` is 'several' if it is clustered.
+ */
 export class LogRun {
   readonly #own: OwnManager;
   readonly #report: Report;
   readonly #follower: LogFollower;
   readonly #form: NodeIdentity['form'];
   readonly #end = new AbortController();
-  /** Aborts when the managers that join the generation that begins here are lost before one of them counts. */
+  /** Aborts if this manager founds a clustered generation, and the joining managers are lost before one of them becomes a voter. */
   readonly #joinersLost = new AbortController();
   #opening: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
@@ -63,7 +66,7 @@ export class LogRun {
     if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
-    // a manager that gave the generation up begins again in another one
+    // If this manager has abandoned the generation, it restarts in another one, which aborts this scope.
     if (!(await handover.open(isFounding, scope))) await aborted(scope);
     scope.throwIfAborted();
     this.#manager = await this.#openManager(links, scope);
@@ -120,6 +123,7 @@ export class LogRun {
         return this.#onDivergence(event.why);
       case 'begun':
         return this.#handover?.begun();
+      // Remember how far each other manager has the log on its disk, to detect a later rollback of that disk.
       case 'kept':
         for (const [id, upTo] of Object.entries(event.kept))
           if (id !== identity.nodeId) seen.notePersisted(id, identity.generation, upTo);
@@ -163,6 +167,7 @@ export class LogRun {
     const [manager, links] = [this.#mustManager(), this.#links];
     const scope = this.#end.signal;
     if (links === undefined) return;
+    // Stop this manager if the swarm's feature level rises above what this version supports.
     manager.watch((applied) => {
       for (const { kind, after } of applied)
         if (kind === 'cluster' && levelOf(after) > ports.featureLevel)
@@ -264,6 +269,7 @@ export class LogRun {
       const text = `the journal has diverged from the state log: ${why}; ${aloneToDo}`;
       return emit({ type: 'part.failed', part: 'manager', error: new Error(text) });
     }
+    // The hold is stored on the disk, and keeps this manager's server from starting again.
     starts
       .setHold({ kind: 'contradiction', why })
       .then(() => this.#own.restart())

@@ -55,6 +55,7 @@ const manager = setup({
     joinLog: providedStep(),
     /** Runs the background jobs of a manager that has joined the log. */
     serve: providedStep(),
+    /** Moves to the next generation of the log after this one was closed. */
     handOver: providedStep(),
     /** Continues alone, in the next generation. */
     retreat: providedStep(),
@@ -136,6 +137,7 @@ const server = manager.createStateConfig({
   },
 });
 
+/** The states of the manager's part in the state log: it opens the log, joins it if necessary, and serves. A failure starts it again. */
 const log = manager.createStateConfig({
   initial: 'followingLog',
   states: {
@@ -203,6 +205,7 @@ export const managerMachine = manager.createMachine({
   states: {
     starting: { always: [{ guard: 'hasGeneration', target: 'placed' }, { target: 'findingLog' }] },
     findingLog: { invoke: { src: 'findLog' } },
+    /** The manager knows which generation of the log it belongs to, so its server and its log can run. */
     placed: { type: 'parallel', states: { server, log } },
     moving: {
       // Further moves are ignored, because the step stores whichever membership was chosen last.

@@ -24,7 +24,10 @@ import type {
 import type { KeyLock, LogOffer } from './log-membership.ts';
 import type { SeenDisksFile, StartDisk } from './start-check/starts.ts';
 
-/** A manager's files. What is written is durable when the method returns, or its promise resolves. */
+/**
+ * A manager's files. Each generation (one JetStream stream) of the state log has a "journal", the manager's own copy of the state, and
+ * a "store", nats-server's copy of the log. What is written is durable when the method returns, or its promise resolves.
+ */
 export interface ManagerFiles {
   readonly starts: StartDisk;
   readonly seen: SeenDisksFile;
@@ -33,7 +36,7 @@ export interface ManagerFiles {
   /** Returns the managers whose servers may be in the log's group, including this one. */
   peers(): readonly RoutePeer[];
   writePeers(peers: readonly RoutePeer[]): void;
-  /** Accepts this key of that manager's server, too, until the state has the keys. Returns whether it was refused before. */
+  /** Trusts a key digest (`pin`) for another manager's server until the state lists its keys. Returns whether it was refused before. */
   acceptKey(nodeId: string, pin: string): boolean;
   /** Returns the trusted root certificates, PEM. */
   roots(): string;
@@ -46,7 +49,7 @@ export interface ManagerFiles {
   /** Stores the seed that signs the bus' user JWTs. Creates the manager's own keys if there are none. */
   takeBusIssuer(seed: string): void;
   journal(generation: number): Journal;
-  /** Begins a generation here with this state; removes what a crash has left of it, journal and store. */
+  /** Begins a new generation from this checkpoint. First removes any journal and store that a crashed attempt has left of it. */
   beginGeneration(generation: number, checkpoint: Checkpoint): Promise<void>;
   /** Begins the journal of a generation with this state; its store stays. */
   beginJournal(generation: number, checkpoint: Checkpoint): Promise<void>;
@@ -70,6 +73,7 @@ export interface ManagerClient {
   ): Promise<StartCheckResponse>;
 }
 
+/** This manager's nats-server process. */
 export interface OwnServer {
   /** Resolves when it has ended by itself, with the reason. */
   readonly exited: Promise<string>;
@@ -80,6 +84,7 @@ export interface OwnServer {
   stop(graceMs?: number): Promise<void>;
 }
 
+/** A manager's connections to its own nats-server. */
 export interface ManagerLinks {
   readonly bus: Bus;
   readonly log: StateLog;

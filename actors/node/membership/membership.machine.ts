@@ -27,6 +27,7 @@ export interface ChangeEnd {
 }
 /** A change that is under way. */
 export interface CurrentChange extends RequestedChange {
+  /** How the change is handled: the name of the state that carries it out, such as `leaving`. */
   readonly course: Course;
 }
 
@@ -86,7 +87,9 @@ const membership = setup({
       return { waiting, current: next && course && { ...next, course } };
     }),
     drop: assign(({ context }) => ({ waiting: context.waiting.slice(1) })),
+    /** Forgets the current change, once its caller has the result. */
     release: assign({ current: undefined }),
+    /** Updates the node's status with an event from one of its parts, such as the agent or the manager. */
     note: assign(({ context }, event: PartEvent) => ({
       status: nextStatus(context.status, event),
     })),
@@ -199,6 +202,7 @@ export const membershipMachine = membership.createMachine({
   },
   states: {
     starting: { on: { begin: 'settled' } },
+    /** Chooses the idle state that matches what is on the disk now. */
     settled: {
       entry: 'refreshFacts',
       always: [
@@ -214,9 +218,12 @@ export const membershipMachine = membership.createMachine({
     forcingNewCluster: changing,
     rejoining: changing,
     leaving: changing,
+    /** `docker swarm unlock` on a node that is not locked. */
     refusingUnlock: changing,
+    /** `natswarm follow`: a diverged manager archives its state, and adopts that of the others. */
     following: replacing,
     changingRole: replacing,
+    /** The machine's address has changed. */
     moving: replacing,
     unlocking: {
       invoke: {
@@ -323,6 +330,7 @@ async function perform(
       return course === 'forcingNewCluster'
         ? steps.forceNewCluster(change.request)
         : steps.init(change.request);
+    // A first join has its own actor. A join that arrives here is from a member whose certificate is no longer accepted.
     case 'join':
       return steps.rejoin(change.request);
     case 'leave':

@@ -46,7 +46,10 @@ export class NodeSteps implements MembershipSteps {
     return this.#joining;
   }
 
-  /** Starts the parts. A crash may have come between a certificate with another role and the change to that role. */
+  /**
+   * Starts the node's parts (its agent, and its manager if it is one) from what is on the disk. If a crash interrupted a promotion or
+   * demotion, the certificate already has the new role, and that change is completed instead.
+   */
   resume(identity: NodeIdentity): void {
     const { ports, parts, emit } = this.#options;
     const role = ports.disk.certifiedRole();
@@ -55,6 +58,7 @@ export class NodeSteps implements MembershipSteps {
     emit({ type: 'change', change: { kind: 'role', role } });
   }
 
+  /** Runs `docker swarm init`. The identity is written only once the cluster exists, so a failure leaves the node outside a swarm. */
   async init(request: InitRequest): Promise<string> {
     const { ports, parts, own } = this.#options;
     const { identity, firstObjects } = await ports.entrances.prepareCluster(request);
@@ -78,7 +82,7 @@ export class NodeSteps implements MembershipSteps {
     return identity.nodeId;
   }
 
-  /** Makes this manager continue alone with its own state, for when the other managers do not come back. */
+  /** Runs `docker swarm init --force-new-cluster`: this manager continues alone with its own state, in a new generation of the log. */
   async forceNewCluster(request: InitRequest): Promise<string> {
     const { ports, parts, own } = this.#options;
     const { entrances } = ports;
@@ -123,7 +127,7 @@ export class NodeSteps implements MembershipSteps {
     }
   }
 
-  /** Writes what the manager has granted, the identity last, and starts the parts. */
+  /** Stores the certificate and key of a successful join, writes the identity last, and starts the parts. */
   #enter(joined: Joined, addresses: OwnAddresses): void {
     const { ports, emit } = this.#options;
     const { nodeId, clusterId, role } = joined.grant;
@@ -153,6 +157,7 @@ export class NodeSteps implements MembershipSteps {
     await this.#options.parts.running.waitUntilSet(() => startTimeoutMs);
   }
   async refuseUnlock(): Promise<void> {
+    // On a node without a running manager, this rejects with the more specific error.
     await this.#options.awaitManager();
     throw daemonFault('AlreadyExists', dockerTexts.notLocked);
   }

@@ -37,8 +37,8 @@ export interface RecoveryStatePorts
 const failure = (error: unknown): { readonly error: string } => ({ error: errorText(error) });
 
 /**
- * Backs up the state and the local images, tests the latter, and restores them on request. Nothing is recorded before the work ends,
- * so the next leader repeats what this one has begun.
+ * Backs up the cluster state and the locally built images for disaster recovery. It also tests the saved images, and restores them on
+ * request. Nothing is recorded before the work ends, so the next leader repeats what this one has begun.
  */
 export class RecoveryState implements ClusterReconciler {
   readonly name = 'recovery-state';
@@ -52,6 +52,7 @@ export class RecoveryState implements ClusterReconciler {
     this.#ports.view.count('recovery') > 0 &&
     applied.some(({ kind }) => kind === 'recovery' || kind === 'secret');
 
+  /** Does the first job that is due: a requested image restore, scheduling the next backup, the backup, or the test of the images. */
   readonly plan = async (): Promise<PlanOutcome> => {
     const { view, now, recoveryStore } = this.#ports;
     const recovery = recoveryOf(view);
@@ -76,7 +77,10 @@ export class RecoveryState implements ClusterReconciler {
     }));
   }
 
-  /** Backs up the state and the local images, and logs the outcome. Never rejects: errors are part of the result. */
+  /**
+   * Backs up the state and the local images, and logs the outcome. Never rejects: errors are part of the result.
+   * @param began the recovery settings and status at the start of this run
+   */
   async #backUp(began: Recovery, store: RecoveryStore): Promise<StateRun> {
     const { view, now, report } = this.#ports;
     const run = { began, at: now(), secretId: secretIdOf(view, began) };
@@ -117,6 +121,7 @@ export class RecoveryState implements ClusterReconciler {
       mayCreate: recovery.state?.repository !== repository,
     };
     const { warning, neededTags } = await store.saveState(access, state, scope);
+    // Images that no stored state needs are removed only after a run that has saved all current ones.
     const cleanup: Outcome = images.error
       ? {}
       : await store
@@ -161,6 +166,7 @@ export class RecoveryState implements ClusterReconciler {
       restored: [],
       ...failure(error),
     }));
+    // The result is discarded if another restore was requested meanwhile.
     return this.#commit((view) =>
       recoveryOf(view)?.imageRestore?.requestedAt === requestedAt
         ? [patchOf('recovery', recoveryId, { imageRestore: { requestedAt, result } })]

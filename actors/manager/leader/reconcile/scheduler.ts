@@ -27,10 +27,13 @@ export function schedulerOf(
     pace: promptPace,
     observe(applied) {
       scheduler.observe(applied);
+      // A task is "displaced" when it is preempted by one of higher priority, or when an operation needs its volume.
       for (const change of applied)
         if (change.kind === 'task' && change.after?.displaced === true && !change.before?.displaced)
           ports.report('task_displaced', { task: change.id, service: change.after.serviceName });
       if (applied.some(switchesEncryption)) return true;
+      // `isKeeping`: the last pass denied a task the resources that are reserved for a replica that is being replaced.
+      // `isAwaiting`: tasks were waiting in the last pass, for example for other services.
       if (scheduler.isKeeping && applied.some(mayEndReservation)) return true;
       return applied.some(concernsScheduler) || (scheduler.isAwaiting && applied.some(mayEndWait));
     },
@@ -39,6 +42,7 @@ export function schedulerOf(
       const outcome = await commitPlan(ports, { part: 'scheduler' }, (view, ctx) => {
         const { more, ...pass } = scheduler.pass(view, ctx);
         spans = tracer.continue('schedule', () => pass.changes.map(changedId));
+        // If the pass has left work undone, the next one follows at once.
         return { ...pass, ...(more && { wakeAt: ctx.now }) };
       });
       for (const span of spans) span.end();

@@ -26,6 +26,7 @@ export const schedules: ObjectReconciler = {
 const hasSchedule = (service: Service | undefined): boolean =>
   service !== undefined && (needsRun(service) || needsWindow(service));
 
+/** Reports whether a service is a job with a cron schedule. With `natswarm.schedule=never`, a job runs only when it is forced. */
 function needsRun(service: Service): boolean {
   const schedule = scheduleOf(service.spec);
   return schedule !== undefined && schedule.pattern !== never;
@@ -34,9 +35,10 @@ function needsRun(service: Service): boolean {
 const needsWindow = (service: Service): boolean =>
   isActive(service) && updateWindowsOf(service.spec.Labels) !== undefined;
 
-/** A smaller step back of the wall clock does not repeat a run, ms. */
+/** Stored times are recalculated only if the wall clock was set back by more than this, ms. A smaller step does not repeat a run. */
 const setBackMsMin = 60_000;
 
+/** Plans a service's next run or update window. Schedules use the wall clock (`wallNow`), whereas the log's time `now` never goes back. */
 function planSchedule(
   view: View,
   id: string,
@@ -44,6 +46,7 @@ function planSchedule(
 ): Plan {
   const service = view.service(id);
   if (service === undefined || !hasSchedule(service)) return { changes: [] };
+  // Scheduled jobs do not run in a restore drill, which is a restored copy of the swarm that runs beside the real one.
   if (needsRun(service) && isDrill(view)) return { changes: [] };
   // After the wall clock was set back, stored times may come from a clock that was ahead.
   const isSetBack = now - wallNow > setBackMsMin;
@@ -52,9 +55,11 @@ function planSchedule(
     wallNow,
     isSetBack,
   );
+  // Convert the wake-up time from the wall clock to the log's time.
   return wakeAt === undefined ? plan : { ...plan, wakeAt: wakeAt + now - wallNow };
 }
 
+/** Stores the time of a job's next run if it has none. After the clock was set back, an earlier time replaces the stored one. */
 function planRun({ id, spec, nextRunAt: known }: Service, now: number, isSetBack: boolean): Plan {
   const schedule = scheduleOf(spec);
   const nextRunAt = known === undefined || isSetBack ? schedule && nextRun(schedule, now) : known;
@@ -64,6 +69,7 @@ function planRun({ id, spec, nextRunAt: known }: Service, now: number, isSetBack
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }] };
 }
 
+/** Stores the current or next update window once the stored one has ended. After the clock was set back, an earlier one replaces it. */
 function planWindow(
   { id, spec, updateWindow: known }: Service,
   now: number,

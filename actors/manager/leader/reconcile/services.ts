@@ -22,16 +22,18 @@ export const services: ObjectReconciler = {
     // tasks of deleted services may be left
     for (const { serviceId } of view.list('task')) yield serviceId;
   },
+ /** Yields the IDs of the services that must be planned again after these changes. */
   *keys(applied, view) {
     for (const change of applied)
       if (change.kind === 'service') yield change.id;
       else if (change.kind === 'task') yield* servicesAffectedBy(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
-      // The advice of a stranded task depends on the other copies of its volumes.
+      // A `home` lists the copies of a local volume. The advice shown for a task that is stranded on a down node depends on them.
       else if (change.kind === 'home')
         for (const { nodeId } of change.after?.copies ?? [])
           yield* strandedOn(view, view.node(nodeId));
+    // The members of a replicated database stop one at a time, so a change to one concerns the services of the others.
     yield* servicesAffectedByMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some(concernsAllPlans)) return;
@@ -81,7 +83,7 @@ function servicesAffectedBy(view: View, { before, after }: TaskChange): readonly
 }
 type TaskChange = Extract<Applied, { kind: 'task' }>;
 
-/** Returns the template whose queue may advance with this change. Any service may be one. */
+/** Returns the name of the job template whose queue may advance: that of a dispatched job, or else the changed service's own name. */
 function queueOf(change: Applied): readonly string[] {
   const service = change.kind === 'service' ? (change.after ?? change.before) : undefined;
   return service ? [service.dispatch?.template ?? service.spec.Name] : [];
@@ -105,6 +107,7 @@ export const nodeMattersToPlans = ({ before, after }: NodeChange): boolean =>
   before === undefined || after === undefined || !sameForPlans(before, after);
 type NodeChange = Extract<Applied, { kind: 'node' }>;
 
+/** Compares the node fields that service plans read. The store replaces an object when it changes, so references can be compared. */
 const sameForPlans = (a: Node, b: Node): boolean =>
   a.spec === b.spec &&
   a.status.state === b.status.state &&

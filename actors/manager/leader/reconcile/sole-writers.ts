@@ -20,7 +20,10 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 /** Pause between probe rounds, ms. Each probe of a task starts a process, and an outage can last for days. */
 const roundEveryMs = 5_000;
 
-/** Probes the only writers of shared storage on silent nodes. It runs apart from `silent-hosts`, whose rounds would delay a failover. */
+/**
+ * Checks whether "sole writers" still run on nodes whose heartbeats have stopped. A sole writer is the only task that writes to some shared
+ * storage. This runs apart from `silent-hosts`, whose rounds would delay a failover.
+ */
 export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterReconciler {
   const { view, now } = ports;
   const name = 'sole-writers';
@@ -51,6 +54,7 @@ export function soleWritersOf(ports: ReconcilerPorts & HostProbePorts): ClusterR
         .filter(({ id }) => !respondsIn(round, id))
         .map(({ id }) => [id, silentSince.get(id) ?? startedAt]),
     );
+    // How long each writer has been failing its probes, or undefined for one that responds.
     const silentMs = new Map(
       writers.map(({ id }) => {
         const since = silent.get(id);

@@ -12,6 +12,7 @@ export function stoppedHostsOf(ports: ReconcilerPorts & HostProbePorts): Cluster
   const { view, now } = ports;
   const name = 'stopped-hosts';
   const check = async (node: Node): Promise<void> => {
+    // Each result tells whether a task responds, or is undefined if the probe itself failed. An unreachable host counts as one failure.
     const results = (await isHostReachable(ports, node))
       ? await Promise.all(taskProbes(view, node).map((probe) => taskResponds(ports, probe)))
       : [false];

@@ -35,7 +35,7 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
-/** Returns what the target needs to describe both copies if it already has data. */
+/** Returns the host names and the source's size and age, with which the target node describes both copies if it already has data. */
 function descriptionOf(
   view: View,
   { source, to, facts }: VolumeTransfer,
@@ -84,6 +84,7 @@ export class VolumeTransfers implements ClusterReconciler {
     return { gone: false, idle: true, ...(work.length > 0 && { wakeAt: now() + jobPollMs }) };
   };
 
+  /** Runs the current step for all volumes of a transfer, and commits the results. If one volume is blocked, no step runs for any. */
   async #advance(transfer: VolumeTransfer): Promise<void> {
     const { view, now } = this.#ports;
     if (this.#jobs.isBackingOff(transfer.id)) return;
@@ -101,7 +102,10 @@ export class VolumeTransfers implements ClusterReconciler {
     );
   }
 
-  /** Marks the sources of a move whose volumes have all arrived. That precedes its end, so that a failure becomes the move's warning. */
+  /**
+   * Once all volumes of a move have arrived, has the source node mark its copies as moved, and returns the reports with any warning added.
+   * This happens before the move ends, so that a failure to mark becomes the move's warning.
+   */
   async #markSources(
     homes: readonly Transferred[],
     reports: ReadonlyMap<string, StepReport>,
@@ -133,6 +137,7 @@ export class VolumeTransfers implements ClusterReconciler {
       this.#jobs.step(to, { volume: spare ?? volume, key, job: { ...job, ...target } });
     const isFinal = step === 'finish';
     const isMove = source.kind === 'move';
+    // `stop` only waits for the volume's tasks to stop, so the nodes have no job to run.
     if (step === 'stop') return { isDone: true };
     if (step === 'prepare')
       return run({
@@ -143,9 +148,11 @@ export class VolumeTransfers implements ClusterReconciler {
         isMove,
         ...descriptionOf(view, transfer),
       });
+    // Activation exchanges the spare's data with the volume's. For a restore or an import, that is the `finish` step.
     if (step === 'activate' || (isFinal && !isMove)) return run({ do: 'activate' });
     if (source.kind === 'restore') {
       const { volume: from, snapshot, secret } = source;
+      // Wait for a running backup that may still remove the snapshot.
       if (mayRemoveSnapshots(view, from)) return { isDone: false };
       const dataId = from === volume ? homesOf(home)[0]?.dataId : undefined;
       const settings = repositorySecret(view, secret).text;
@@ -154,6 +161,7 @@ export class VolumeTransfers implements ClusterReconciler {
     if (!isMove) return run({ do: 'import' });
     const { from } = source;
     if (step === 'inspect') return this.#jobs.step(from, { volume, key, job: { do: step } });
+    // The remaining steps of a move copy the data: the source node offers the volume on a port, and the target pulls it from there.
     const offer = { term, volume, peer: to, since: facts?.at ?? 0, isFinal, dataId: facts?.dataId };
     const movedAt = lastMoveOf(home);
     const { port } = await requestStorage(bus, from, { ask: 'offer', ...compact(offer), movedAt });
@@ -161,6 +169,7 @@ export class VolumeTransfers implements ClusterReconciler {
     return run({ do: 'pull', peer, isFinal });
   }
 
+  /** Counts a failed step. The transfer fails if a node has refused it, or after too many attempts unless it can no longer be cancelled. */
   async #fail(transfer: VolumeTransfer, error: unknown): Promise<void> {
     const { view, report } = this.#ports;
     const { id, step } = transfer;
@@ -174,6 +183,7 @@ export class VolumeTransfers implements ClusterReconciler {
   /** Erases a copy. The erasure is confirmed again before each request to the node, because the home may be lost between two requests. */
   async #erase(home: VolumeHome, requested: VolumeCopy): Promise<void> {
     const { bus, view, propose } = this.#ports;
+    // The witnesses are the copies that their nodes must report on first, above all the home, which must still have the data.
     const witnesses = witnessesOf(view, home, requested).map((one) => [home, one] as const);
     const reportOf = (await observeCopies(bus, view, witnesses))(home);
     const { result: copy } = await propose((state, { now }) =>
@@ -189,6 +199,7 @@ export class VolumeTransfers implements ClusterReconciler {
         job: compact({
           do: 'remove' as const,
           dataId: copy.dataId,
+          // The source of a move may have been written to since. A `proof` of 'none' means that nothing has to be confirmed.
           mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
         }),
       })

@@ -41,7 +41,10 @@ const pollMs = 1_000;
 /** How long a verification waits for a node, such as one that reboots, ms. */
 const nodeWaitMs = 120_000;
 
-/** Tests backups, on their schedules and on request: chooses the snapshots and a node, and records the result of the job there. */
+/**
+ * Tests ("verifies") volume backups, on their schedules and on request: it chooses the snapshots and a node, and records the result of the
+ * job that restores them there. The request and the result are kept in the volume's `home`, the record of where its data is.
+ */
 export class VolumeVerifier implements ClusterReconciler {
   readonly name = 'volume-verifier';
   readonly #ports: StoragePorts;
@@ -55,6 +58,7 @@ export class VolumeVerifier implements ClusterReconciler {
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
+    // Tests are scheduled only if disaster recovery is set up. Without it, only requests and the tasks of running tests matter.
     const isScheduled = this.#ports.view.count('recovery') > 0;
     const isDue = applied.some((change) => {
       if (change.kind === 'task')
@@ -76,6 +80,7 @@ export class VolumeVerifier implements ClusterReconciler {
     return { gone: false, idle: true, wakeAt: now() + pollMs };
   };
 
+  /** Requests the next scheduled verification if it is due, and otherwise sleeps until it is. */
   async #schedule(): Promise<PlanOutcome> {
     const { view, now } = this.#ports;
     const next =
@@ -89,6 +94,7 @@ export class VolumeVerifier implements ClusterReconciler {
     return { gone: false, idle: false };
   }
 
+  /** Records the result of a requested verification whose job has finished, or begins one that has no job yet. */
   async #advance(requestedHome: VolumeHome): Promise<void> {
     const { view, now } = this.#ports;
     if (followVerification(view, requestedHome, now()).length > 0)
@@ -103,6 +109,7 @@ export class VolumeVerifier implements ClusterReconciler {
     const since = this.#waiting.get(request) ?? now();
     this.#waiting.set(request, since);
     if (nodes.length === 0 && now() - since < nodeWaitMs) return;
+    // A failure to choose is kept for the commit below, which records it as the verification's result.
     const [choice] = await Promise.allSettled([this.#choose(requestedHome, labels, nodes, spaces)]);
     await this.#change(requestedHome, (state, home, ctx) => {
       try {

@@ -36,6 +36,7 @@ export interface VolumeReconcilerPorts
 
 const backoff = { firstMs: 1_000, maxMs: 60_000 };
 
+/** A step that has failed `times` times in a row, and is not retried before `until`, ms. */
 interface Failure {
   readonly volumeId: string;
   readonly nodeId: string;
@@ -93,6 +94,7 @@ export class VolumeReconciler implements ClusterReconciler {
     return { ...outcome, ...(Number.isFinite(wakeAt) && { wakeAt }) };
   };
 
+  /** Starts a step in the background, in its plugin's queue. A failure is recorded, and the step is retried after a backoff. */
   #begin(volume: ClusterVolume, step: VolumeStep): void {
     const { report, wake, now } = this.#ports;
     const key = keyOf(volume, step);
@@ -140,9 +142,11 @@ export class VolumeReconciler implements ClusterReconciler {
   }
 
   async #execute(volume: ClusterVolume, step: VolumeStep, scope: AbortSignal): Promise<StepResult> {
+    // `leave` has a node unmount the volume. All other steps are calls to the plugin's controller.
     if (step.do === 'leave') return this.#unmountOnNode(volume, step.nodeId);
     const { volumeControllers, view } = this.#ports;
-    // An earlier create without a response may have succeeded. Repeating it reveals what to delete, and a failure means there is nothing.
+    // Without `info`, the plugin's ID of the volume is unknown, but an earlier create without a response may have succeeded.
+    // Repeating the create reveals what to delete, and a failure means that there is nothing.
     if (step.do === 'remove' && volume.info === undefined)
       return this.#execute(volume, { do: 'create' }, scope).catch(() => ({}));
     if (volumeControllers === undefined)

@@ -20,17 +20,23 @@ import { resyncMessage, divergenceMessage, type StartHold } from './starts.ts';
 // The start check detects a manager whose disk was rolled back, for example to a VM snapshot, before its nats-server can harm the log.
 // Each start of the server gets a number, and each manager remembers a "mark" of every other one: the latest start and record that it
 // has seen. A starting manager sends its own starts to the others, which compare them with their marks.
+// In messages, `kept` is the last record in a journal, and `older` is the reason why a disk counts as rolled back. A "hold" is a stored
+// verdict that keeps the server from starting.
 
 /** What a manager needs to respond to another one that is about to start its server. */
 export interface StartHandlerPorts {
   /** This manager's mark of the sender. Undefined if there is none, or while this manager's own state is in doubt. */
   readonly seen: DiskMark | undefined;
+  /** Durably stores a new mark of the sender. */
   readonly note: (mark: DiskMark) => Promise<void>;
   readonly own: OwnDisk;
+  /** How many managers this one knows of, including itself. */
   readonly managers: number;
   /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
   readonly hasHadQuorum: () => boolean;
+  /** Called when this manager's own disk turns out to be rolled back. */
   readonly onOlder: (why: string, managers: number) => void;
+  /** Compares the last record of the sender's journal with the log. */
   readonly isOnLog: (kept: number, hash: string) => Promise<JournalCheck>;
 }
 
@@ -41,9 +47,11 @@ export async function handleStart(
 ): Promise<StartCheckResponse> {
   const { seen, note, own, managers, hasHadQuorum, onOlder, isOnLog } = ports;
   const ownRollbackReason = rollbackEvidence(own, announcement.seen);
+  // `ending` in the response tells the sender that this manager's own disk is the rolled-back one, and that it is stopping its server.
   const ending = ownRollbackReason !== undefined && !hasHadQuorum();
   if (ending) onOlder(ownRollbackReason, Math.max(managers, announcement.managers));
   const before = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
+  // A `fresh` disk has no earlier start, so it cannot be rolled back.
   const older = announcement.fresh ? undefined : rollbackEvidence(announcement, seen);
   if (older !== undefined) return { ...before, older };
   const last = announcement.starts.at(-1);
@@ -54,6 +62,7 @@ export async function handleStart(
       ? 'unknown'
       : await isOnLog(announcement.kept, announcement.hash);
   if (check === 'unknown') return before;
+  // `log` is true if the sender's journal agrees with the log, and otherwise describes the conflict.
   return { ...before, log: check === 'agrees' ? true : check.contradiction };
 }
 
@@ -78,7 +87,7 @@ export type StartVerdict =
   /** `sure`: a manager that knows the log's end has confirmed that the journal is on it. */
   | { readonly kind: 'go'; readonly sure: boolean }
   | { readonly kind: 'contradiction'; readonly why: string }
-  /** `managers`: how many there are, as far as anybody knows. */
+  /** This disk was rolled back. `managers` is the highest number of managers that any response has reported. */
   | { readonly kind: 'older'; readonly why: string; readonly managers: number };
 
 /** Times, ms: for one response; for the whole wait for managers that are stopping their servers, or for any at all; between rounds. */
@@ -102,6 +111,7 @@ export async function queryOthers<T>(
       else ending.delete(other);
     const verdict = verdictOf([...responses.values()]);
     if (verdict.kind !== 'go') return verdict;
+    // A fresh disk counts its starts anew. If the others have seen starts of an earlier disk, it continues above those and asks again.
     const above = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
     if (!isNumbered && responses.size > 0) {
       isNumbered = true;
@@ -110,6 +120,7 @@ export async function queryOthers<T>(
         continue;
       }
     }
+    // Ask again while a rolled-back manager is still stopping its server, or while this one has no state and nobody has responded.
     const isWaitedFor = ending.size > 0 || (isEmpty && responses.size === 0);
     if (!isWaitedFor || clock.now() >= deadline) return verdict;
     await pause(clock, timesMs.again, scope);
@@ -199,6 +210,7 @@ export class StartCheck {
       }
       if (verdict.kind === 'go' && verdict.sure) await starts.setHold(undefined);
       if (starts.hold === undefined) return true;
+      // The state has diverged. Keep checking, unless the others have moved to a later generation that this manager can join.
       if (await this.#follower.leave(scope)) return false;
     }
   }
@@ -277,7 +289,7 @@ export class StartCheck {
     const { manager, ports, starts, seen } = this.#own;
     this.#requireManager(nodeId);
     const response = await handleStart(announcement, {
-      // marks that came with a doubtful state may belong to no history
+      // During a hold this manager's own state is in doubt, and so are its marks. They must not make another disk look rolled back.
       seen: starts.hold === undefined ? seen.of(nodeId) : undefined,
       note: (mark) => {
         seen.note(nodeId, mark);
@@ -285,6 +297,7 @@ export class StartCheck {
       },
       own: this.#ownDisk(manager),
       managers: ports.files.peers().length,
+      // A manager that already has a hold reports true, so that it is not restarted again.
       hasHadQuorum: () => starts.hold !== undefined || manager?.hasHadQuorum() === true,
       onOlder: (why, managers) => this.#restartWithHold({ kind: 'older', why, managers }, nodeId),
       isOnLog: (kept, hash) =>

@@ -116,6 +116,7 @@ export interface StartFile {
   readonly count: number;
   readonly step: number;
   readonly hold?: StartHold | undefined;
+  /** Set after the state was archived ("set aside"), until the manager has the cluster's state again. */
   readonly aside?: ArchivedState | undefined;
 }
 export type StartInStore = Start & { readonly step: number };

@@ -79,6 +79,7 @@ export class CertificateIssuer {
     requireJoinLevel(cluster, tokenRole, body.featureLevel);
     const request = tools.request(body.request);
     const { nodeId, key, pin } = request;
+    // Only new nodes are rate-limited. A known node is repeating its request.
     if (manager.view().node(nodeId) === undefined) await turn(joinsPerS(cluster.spec.Labels ?? {}));
     const [certificate] = await Promise.all([
       tools.sign(cluster, nodeId, tokenRole, request),
@@ -130,8 +131,8 @@ export class CertificateIssuer {
 
   /**
    * Signs a new certificate for an existing node.
-   * @param note commits the requested key before its certificate is returned. The node can rejoin with that key, and other managers'
-   * servers must know a manager's key before it is used.
+   * @param commitKey commits the requested key before its certificate is returned. The node can rejoin with that key, and other
+   * managers' servers must know a manager's key before it is used.
    */
   async #renewed(
     manager: Manager,
@@ -147,6 +148,7 @@ export class CertificateIssuer {
     return granted(manager, { nodeId, clusterId: cluster.id, role, certificate });
   }
 
+  /** Resolves at the same moment for all joins that arrive within `gatherMs`, so that their commands are committed in one record. */
   #gathered(): Promise<void> {
     return (this.#gathering ??= new Promise((resolve) => {
       this.#options.clock.setTimeout(() => {
@@ -163,6 +165,7 @@ async function clusterOf(manager: Manager): Promise<Cluster> {
   return cluster;
 }
 
+/** Completes the response to a node with the trusted root certificates and the managers' addresses. */
 function granted(manager: Manager, issued: Omit<Issued, 'roots' | 'managers'>): Issued {
   const { roots, managers } = membershipOf(manager.view()) ?? { roots: '', managers: [] };
   return { ...issued, roots, managers };

@@ -62,6 +62,7 @@ export const renewalMachine = renewal.createMachine({
   context: { at: 0, failures: 0, first: undefined },
   entry: 'plan',
   initial: 'resting',
+  // During a renewal, another request only changes which manager is tried first.
   on: { renew: { actions: { type: 'prefer', params: ({ event }) => event.addr } } },
   states: {
     resting: {

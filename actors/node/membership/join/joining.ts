@@ -12,8 +12,8 @@ const triesMin = 5;
 const retry = { firstMs: 2_000, maxMs: 30_000 } as const;
 
 /**
- * Repeats the request while no manager replies. While a client waits, it fails after `triesMin` attempts if the managers refuse
- * connections at once; otherwise it continues until the scope ends.
+ * Repeats the request while no manager replies. If `triesMin` attempts fail while a client still waits, as when the managers refuse
+ * connections at once, it rejects. Otherwise it continues in the background, with growing pauses, until the scope ends.
  * @param isAwaited whether a client still waits for the result
  */
 export async function retryWhileUnavailable<T>(
@@ -48,7 +48,7 @@ export interface JoiningOptions<T> {
 
 /** A join that is under way: the node has no certificate yet. */
 export class Joining<T> {
-  /** Resolves with a manager's grant. Rejects with a `Fault`, or when the scope ends. */
+  /** Resolves with the response of the manager that admits the node. Rejects with a `Fault`, or when the scope ends. */
   readonly joined: Promise<T>;
   readonly request: JoinRequest;
   readonly addresses: OwnAddresses;
