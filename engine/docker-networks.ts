@@ -27,6 +27,7 @@ export function dockerNetworks(socketPath: string, scope: AbortSignal): StandInN
   return {
     async list() {
       const found = await labelled(standInLabel);
+      // Networks of other drivers than overlay, such as macvlan, also have `localLabel`. `local-networks.ts` manages those.
       return found.filter(({ Labels }) => Labels?.[localLabel] === undefined).map(networkOf);
     },
 
@@ -36,6 +37,7 @@ export function dockerNetworks(socketPath: string, scope: AbortSignal): StandInN
       } catch (error) {
         const isTaken = error instanceof EngineError && /already exists/.test(error.message);
         if (!isTaken) throw error;
+        // Another network of this engine has the name, so the stand-in is named after its ID instead.
         await docker.createNetwork(asBody(bodyOf({ ...network, name: network.id })));
       }
     },

@@ -47,6 +47,7 @@ type ConnectOptions = NetConnectOpts & Buffered;
 /** The calls for which the engine contacts a registry. */
 const registryCall =
   /^\/(?:images\/create|auth|distribution\/.+|plugins\/(?:pull|privileges|.+\/upgrade))$/;
+/** An image that is not expected to exist. It is inspected only to test whether the engine's image store responds. */
 const absentImage = 'natswarm-absent';
 
 const tooLarge = new EngineError("the engine's response is too large", false);
@@ -114,6 +115,7 @@ export class EngineClient {
       const send = (mayReuse: boolean): void => {
         const toEngine = this.open({ ...options, reuse: mayReuse });
         toEngine.on('error', (error) => {
+          // The engine may have closed the idle connection just before it was reused. The request is then repeated on a new one.
           const isStale = toEngine.reusedSocket && !hasResponded && signal?.aborted !== true;
           if (isStale) send(false);
           else reject(this.#failure(error, signal));
@@ -252,6 +254,8 @@ export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker
   const dial = (call: Dialled, callback: Parameters<typeof sendThen>[1]): void => {
     const { path, method = 'GET', options = {}, isStream = false, authconfig, abortSignal } = call;
     const { abortSignal: signal = abortSignal, _query, _body, ...rest } = options;
+    // dockerode ends the path with `?` if its options are the query. Otherwise they are the body of a POST.
+    // `_query` and `_body` override that (see `asBody`).
     const [bare = '', hasQuery] = path.split('?');
     const body = _body ?? (hasQuery === undefined && method === 'POST' ? rest : {});
     const request = {

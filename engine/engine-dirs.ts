@@ -16,6 +16,7 @@ export interface EngineDirs {
 
 const system = { address: '/run/containerd/containerd.sock', root: '/var/lib/containerd' } as const;
 
+/** Resolves with the directories in which the engine keeps its data and its images. */
 export async function engineDirs(
   engine: Pick<EngineClient, 'json'>,
   scope?: AbortSignal,
@@ -25,6 +26,7 @@ export async function engineDirs(
   if (!DriverStatus?.some(([, value]) => value === 'io.containerd.snapshotter.v1'))
     return { data, images: data };
   const address = Containerd?.Address ?? system.address;
+  // If containerd cannot be queried, the system's containerd is assumed to use its default root, and any other the engine's directory.
   const usual = address === system.address ? system.root : data;
   return { data, images: (await snapshotterRoot(address, Driver)) ?? usual };
 }

@@ -42,12 +42,13 @@ export const oldestApiVersion = async (
   ((await engine.forward('/version', signal)) as { readonly MinAPIVersion?: unknown })
     .MinAPIVersion;
 
-/** The address of a container, and that of the gateway, which alone reaches the cluster's networks. */
+/** Where this machine connects to a task: the container's address, and the source address, which is its network's gateway. */
 export interface TaskPlace {
   readonly host: string;
   readonly localAddress?: string;
 }
 
+/** Resolves with the addresses for a connection to a local task. The source address is omitted unless this machine has the gateway. */
 export async function taskPlace(socketPath: string, taskId: string): Promise<TaskPlace> {
   const signal = timeoutSignal(addressLimitMs);
   const container = await containerOf(socketPath, taskId, signal);
@@ -99,6 +100,7 @@ export async function taskSandbox(
   return { namespace: await namespaceOf(found), resolvConf, exposed };
 }
 
+/** The type that `statfs` reports for a mounted namespace ("nsfs" in ASCII). */
 const namespaceFileSystem = 0x6e_73_66_73;
 
 /**

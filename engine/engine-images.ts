@@ -32,6 +32,7 @@ const pathOf = (name: string): string => `/images/${encodeURIComponent(name)}`;
 /** The maximum number of untagged images that are searched for a pinned one, newest first. */
 const untaggedMax = 32;
 
+/** Returns a hash of the image's layers and configuration. Unlike the image ID, it is the same in both of the engine's image stores. */
 export const keyOf = (image: InspectedImage): string =>
   createHash('sha256').update(fingerprint(image)).digest('hex');
 
@@ -108,6 +109,7 @@ export async function variantsOf(
   const platforms = image.Manifests.flatMap(
     ({ Available, ImageData }) => (Available && ImageData?.Platform) || [],
   );
+  // With one platform, the inspection already describes it. With none, the result is empty.
   if (platforms.length < 2) return platforms.map(() => image);
   const inspect = async (platform: object): Promise<InspectedImage> => {
     const call = {
@@ -126,7 +128,10 @@ export async function variantsOf(
   }
 }
 
-/** Yields the images that may be a pinned one whose name another build has taken. */
+/**
+ * Yields the candidates for a pinned image (the build that a service was deployed with) after another build has taken its name.
+ * They are found by the pinned ID, by the alias tag `natswarm-KEY`, and among the newest untagged images.
+ */
 export async function* formerImages(
   engine: Engine,
   name: string,

@@ -1,6 +1,7 @@
 import { type Child, startProcess } from '../lib/process.ts';
 import type { EngineClient } from './engine-client.ts';
 
+/** Why the watchdog has unpaused the containers: its stdin was closed, its time limit expired, or it received a signal. */
 export const exitCodes = { released: 0, expired: 2, signalled: 3 } as const;
 
 /**

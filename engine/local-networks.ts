@@ -69,6 +69,7 @@ export class DockerLocalNetworks implements LocalNetworks {
       ConfigFrom === undefined
         ? { ...spec, EnableIPv6: spec.EnableIPv6 === true }
         : await this.#configuration(ConfigFrom);
+    // A configuration network (`--config-from`) that shows no subnets may still have some: see `#probeSubnets`.
     const isUnreported = ConfigFrom !== undefined && (own.IPAM?.Config ?? []).length === 0;
     const Config = isUnreported ? await this.#probeSubnets(spec) : own.IPAM?.Config;
     await this.#create(Name, {

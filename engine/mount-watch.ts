@@ -49,6 +49,7 @@ export class MountWatch {
     return use;
   }
 
+  /** Subscribes to events and lists the running containers. Resolves with undefined, because earlier mounts are unknown. */
   async #open(): Promise<undefined> {
     const stream = (this.#stream = new AbortController());
     const { signal } = stream;
@@ -73,6 +74,7 @@ export class MountWatch {
     }
   }
 
+  /** Handles the collected events. The result has the mounts of the containers that ran at the last call, or started or exited since. */
   async #update(): Promise<MountUse> {
     const { container: ids, volume: unmounted } = this.#changes;
     this.#changes = noChanges();

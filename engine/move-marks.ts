@@ -11,9 +11,12 @@ import type { EngineClient } from './engine-client.ts';
 import { notePath, readNote, writeNote } from './volume-notes.ts';
 
 /*
- * Reads and writes move marks, which record on the source's disk that a volume was moved (domain/orchestration/volume-placement/marks.ts). A mark is the note
- * `moved` (see volume-notes.ts). It repeats the note `sent`, and counts only while both agree.
- * A 0.7 node knows no marks, but it also removes `sent` when other files replace the volume's.
+ * Reads and writes move marks. When a volume is moved to another node, the copy that stays behind gets a mark, so that no task starts on
+ * its outdated data (domain/orchestration/volume-placement/marks.ts).
+ *
+ * Marks are stored in notes, which are small pieces of metadata beside the volume's data (volume-notes.ts). The note `sent` has the time
+ * at which a move last transferred the files. The note `moved` has the mark and a copy of `sent`, and counts only while both agree.
+ * `sent` is removed when other files replace the volume's, even by a 0.7 node, which knows no marks.
  */
 
 const note = v.pipe(v.string(), v.parseJson(), v.object({ mark: moveMark, sent: v.string() }));
@@ -46,6 +49,7 @@ export async function requireUnmarked(
   { localVolumes = [] }: Task,
 ): Promise<void> {
   for (const { name, movedAt } of localVolumes) {
+    // `movedAt` is the time of the last move that the leader knows of. Only tasks that are pinned to this node's copy have it.
     const volume = movedAt === undefined ? undefined : await findVolume(engine, name);
     const mark = volume && (await readMark(volume));
     if (isUnknownMove(mark, movedAt)) throw new EngineError(outdatedText(name, mark), false);

@@ -58,6 +58,7 @@ export class InstalledPlugins {
     this.#file = file;
   }
 
+  /** Returns the stored records of which task uses which plugin. A plugin without such a record was installed by a user. */
   uses(): readonly PluginUse[] {
     return (this.#uses ??= this.#file.read());
   }

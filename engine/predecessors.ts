@@ -80,6 +80,7 @@ export class Predecessors implements PredecessorControl {
       containers.map(async (container) => {
         const { id, name, nodeId, serviceId } = container;
         const stop = stops.find((one) => one.serviceId === serviceId);
+        // Containers with the node ID of the engine's own swarm mode are Docker Swarm's tasks, and are left running.
         if (stop === undefined || nodeId === Swarm?.NodeID) return [container];
         const t = stopGraceSeconds(stop);
         await this.#engine.docker.getContainer(id).stop({ t, abortSignal: scope }).catch(ifAbsent);

@@ -31,6 +31,9 @@ import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
 /*
  * Checks a task's local volumes before its container is created. The engine does not: it silently creates a missing volume, and ignores
  * the options for an existing one.
+ *
+ * A task's `localVolumes` also list tracked directories: bind-mounted host directories that natswarm treats like volumes. Their names
+ * encode their paths. A data ID is a random ID in a volume's note `id` (volume-notes.ts), which a recreated volume does not have.
  */
 
 export interface CheckedVolumes {
@@ -71,11 +74,13 @@ async function lostDirectory(docker: Docker, name: string): Promise<EngineVolume
   return isLost ? directory : undefined;
 }
 
+/** Reports whether a tracked directory was removed, or replaced by an empty one, since a task last started on it. */
 const isReplaced = (docker: Docker, name: string): Promise<boolean> =>
   directoryAt({ docker }, name)
     .then(isReplacedSinceStart)
     .catch(() => false);
 
+/** Reports whether the task has a writable mount in a tracked directory that was replaced by another one since the last deploy. */
 async function writesToReplacement(
   docker: Docker,
   name: string,
@@ -100,8 +105,10 @@ export async function checkTaskVolumes(
   task: Task,
   mounts: readonly Mount[] = [],
 ): Promise<CheckedVolumes> {
+  // Rejects if a volume's data has been moved to another node.
   await requireUnmarked({ docker }, task);
   const warnings: string[] = [];
+  // The data IDs of the required volumes, by name. `confirm` compares them again after the container is created.
   const identities = new Map<string, string>();
   for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
     const lost = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
@@ -119,11 +126,13 @@ export async function checkTaskVolumes(
       warnings.push(
         `${volumeDisplayName(name)} was replaced on its node, and may lack earlier data`,
       );
+    // The loss has been reported, so whatever is at the path from now on counts as new data.
     if (lost) await forgetData(lost);
     const isLocal = isRequired && volume?.Driver === 'local';
     const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
     if (identity !== undefined) identities.set(name, identity);
   }
+  // Warn about driver options that the engine will ignore because the local volume already exists.
   for (const { Source, VolumeOptions } of mounts) {
     const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
     const found =
@@ -136,7 +145,8 @@ export async function checkTaskVolumes(
       const volume = await findVolume({ docker }, name);
       if (volume !== undefined && (await readNote(volume, 'id')) === identity) continue;
       await discard();
-      // the engine has just created it, and has filled it from the image, so it would pass for data. One that a transfer has filled stays
+      // The engine has just recreated the deleted volume and filled it from the image, so it would be mistaken for the real data.
+      // It is removed again, unless a transfer from another node has filled it.
       if (volume && (await readNote(volume, 'transfer')) === undefined)
         await docker
           .getVolume(name)

@@ -17,6 +17,7 @@ import { asBody } from './engine-client.ts';
 /** Marks a mount that names an anonymous volume on natswarm's behalf, not on a user's. */
 const inheritedLabel = 'natswarm.inherited';
 
+/** Reports whether a name has the form that the engine gives to anonymous volumes: 64 hex digits. */
 const isEngineName = (name = ''): boolean => /^[0-9a-f]{64}$/.test(name);
 
 type DriverConfig = NonNullable<Mount['VolumeOptions']>['DriverConfig'];
@@ -52,6 +53,7 @@ export async function previousVolumes(
 const givenMounts = ({ HostConfig }: ContainerInspectInfo): readonly Mount[] =>
   (HostConfig?.Mounts ?? []) as readonly Mount[];
 
+/** Returns the names of a container's anonymous volumes by path. A volume that the user has mounted by its name does not count. */
 function engineNamedVolumes(container: ContainerInspectInfo): ReadonlyMap<string, string> {
   const namedByUser = givenMounts(container)
     .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[inheritedLabel] === undefined)
@@ -63,7 +65,7 @@ function engineNamedVolumes(container: ContainerInspectInfo): ReadonlyMap<string
   );
 }
 
-/** Returns the data paths at which the task's container has a plain local volume that the engine has named. */
+/** Returns the well-known data paths, such as /var/lib/mysql, at which the container has an anonymous local volume without options. */
 export function unnamedDataPaths(container: ContainerInspectInfo, task: Task): readonly string[] {
   if (!keepsData(task)) return [];
   const withDriver = givenMounts(container)
@@ -102,6 +104,7 @@ export async function handOver(
  */
 export async function takeOver(docker: Docker, from: string, mount: Mount): Promise<Mount> {
   const { Labels, DriverConfig } = mount.VolumeOptions ?? {};
+  // The fallback if the data cannot be moved: the task mounts the old volume itself.
   const inPlace: Mount = {
     ...mount,
     Source: from,
@@ -111,6 +114,7 @@ export async function takeOver(docker: Docker, from: string, mount: Mount): Prom
   if (old.Driver !== 'local') return inPlace;
   // options name a device or a share, which has the data under any volume name
   if (!isPlain({ Options: old.Options ?? {} }) || !isPlain(DriverConfig)) return mount;
+  // The daemon cannot see the engine's volume directory.
   if (!existsSync(dirname(old.Mountpoint))) return inPlace;
   const name = mount.Source ?? '';
   await docker.createVolume(asBody<VolumeCreateOptions>({ Name: name, Labels }));

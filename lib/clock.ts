@@ -36,6 +36,7 @@ export const earlyMs = 5;
 
 /** Shortens a pause to the last tick within it. Periodic checks then wake an idle process together, which costs less than one by one. */
 export function untilTick(clock: Pick<Clock, 'now'>, ms: number): number {
+  // `earlyMs` is added so that a timer which fired just before its tick does not wait for that same tick again.
   const tickMs = ticksMs.find((one) => one <= ms);
   return tickMs === undefined ? ms : ms + earlyMs - ((clock.now() + ms + earlyMs) % tickMs);
 }

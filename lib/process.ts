@@ -44,10 +44,11 @@ export type Child = ChildProcessWithoutNullStreams & {
 
 export const outputMax = 64 * 2 ** 20;
 
-/** Appends to a text of which only the end is kept. */
+/** Appends `piece` to `tail`, and keeps about the last `max` characters. A truncated text begins with "…". */
 export function tailWith(tail: string, piece: string, max = 1_000): string {
   const text = tail + piece;
-  // a part of a word could be the end of a URL's password
+  // The word that was cut is dropped completely, because its rest could be the end of a URL's password.
+  // A tail of only "…" means that this word continues in `piece`.
   const isCut = text.length > max || tail === '…';
   return isCut ? text.slice(-max - 1).replace(/^\S*/, '…') : text;
 }

@@ -16,6 +16,7 @@ function innerOf(scope: AbortSignal): Set<() => void> {
   return inner;
 }
 
+/** Returns a scope that aborts with the first of `scopes`, and a function that detaches it from them. */
 function link(scopes: readonly AbortSignal[]): readonly [scope: AbortSignal, unlink: () => void] {
   const over = (): AbortSignal | undefined => scopes.find((scope) => scope.aborted);
   const ended = over();

@@ -13,7 +13,9 @@ export interface ThrottleOptions {
 }
 
 interface Kind {
+  /** The tokens in the bucket: how many events may pass now. */
   left: number;
+  /** When the bucket was last refilled, ms. */
   at: number;
   /** The number of events that were suppressed since the last one that passed. */
   held: number;

@@ -40,7 +40,7 @@ export const listenersIn = (text: string): readonly Listener[] =>
 export class HostPorts {
   readonly #options: HostPortsOptions;
   #published: readonly MeshPort[] | undefined;
-  /** Ports that the last review left to their listeners. */
+  /** The ports, such as `tcp/80`, that the last review did not publish because a program of the host listens on them ("holds" them). */
   #held: readonly string[] = [];
 
   constructor(options: HostPortsOptions) {
@@ -78,6 +78,7 @@ export class HostPorts {
     }
   }
 
+  /** Returns those of these ports on which a host program listens. Finding the programs' names is slow, so it is done only if needed. */
   async heldPorts(ports: readonly MeshPort[]): Promise<readonly HeldPort[]> {
     const held = await this.#listenersOn(ports, false);
     return held.length === 0 ? held : this.#listenersOn(ports, true);
@@ -89,6 +90,7 @@ export class HostPorts {
     );
   }
 
+  /** Returns all ports of the routing mesh, and the `guarded` ones, whose services may not take a port over from a host program. */
   #wanted(): Readonly<Record<'all' | 'guarded', readonly MeshPort[]>> {
     const services = [...(this.#ingress?.all('service') ?? [])];
     const guarded = services.filter(({ takesOver }) => !takesOver).flatMap(meshPortsOf);
@@ -114,6 +116,7 @@ export class HostPorts {
     const { machine, presences } = this.#options;
     if (address === heldDns.address) return false;
     if (address === '*' || address === '0.0.0.0') return true;
+    // `bind` is '' for all addresses, or else an address or the name of an interface.
     const isThere = bind === '' || bind === address || bind === machine.uplink(address);
     if (isIPv4(address))
       return isThere && ![...presences.values()].some(({ dns }) => dns === address);

@@ -23,6 +23,7 @@ export const launchersMax = 4;
 const notStarted = [126, 127];
 
 class Launcher {
+  /** A random text that the shell prints after each program, to mark the end of its output. */
   readonly #mark = randomUUID();
   readonly #child: Child = startProcess(['/bin/sh', '-c', script], { detached: true });
   isBusy = false;
@@ -104,6 +105,7 @@ export async function launch(
   const escaped = input.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
   const lines = [process.env['PATH'] ?? '', escaped, `${command.length}`, ...command];
   const request = `${lines.join('\n')}\n`;
+  // The protocol has one value per line, so only short requests in printable ASCII use a launcher.
   const fits = request.length <= requestLengthMax && lines.every((line) => /^[\t -~]*$/.test(line));
   const outcome = fits ? await idleLauncher()?.run(request, timeoutMs) : undefined;
   // A direct start reports why a program cannot be started.

@@ -24,6 +24,7 @@ export interface PathProbesOptions extends Pick<PlaneParts, 'self' | 'presences'
 
 const roundMs = shortenedInTests(10_000);
 
+/** The local address and the VXLAN port of a probe socket. There is one for unencrypted networks (`plain`), and one in the tunnel. */
 type Place = Pick<EchoOptions, 'local' | 'port'>;
 
 /** Returns the paths to the other nodes of a network. Nodes that are down or cannot encrypt have problems of their own. */
@@ -73,7 +74,7 @@ export class PathProbes {
     const probes = this.#history.next(paths).map(async (path) => {
       const outcome = await (path.isEncrypted ? tunnel : plain)?.probe(path.address);
       if (path.isEncrypted && outcome === 'silent') await encryption.resetEndpoint(path.address);
-      // the remedy for the tunnel is a rule on this node
+      // `blocked` means that this node's own firewall has refused to send. In the tunnel, that is reported as this node's problem.
       const isBlocked = path.isEncrypted && outcome === 'blocked';
       return { path, isBlocked, isMissed: !isBlocked && (outcome ?? 'responded') !== 'responded' };
     });

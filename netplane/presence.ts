@@ -41,10 +41,11 @@ export class Presence {
   hasIpv6 = false;
   /** Why the network is incomplete on this machine. */
   problem: EngineError | undefined;
-  /** Why its packets cannot reach other nodes, if it is encrypted. Only the proxy may join it then, for its other sites. */
+  /** Why an encrypted network has no WireGuard tunnel. Only the HTTPS proxy may join it then, because it also serves other sites. */
   unsealed: EngineError | undefined;
   /** Whether its VXLAN device sends through the tunnel; undefined without that device. */
   isSealed: boolean | undefined;
+  /** The name of the engine's network for this subnet, or '' until that exists. */
   name = '';
   /** Ports of its containers here that the engine publishes, `ADDRESS . PROTOCOL . PORT`. */
   published: readonly string[] = [];

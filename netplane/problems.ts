@@ -48,7 +48,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
 export const todoFor = (reason: string): string | undefined =>
   advice.find(([pattern]) => pattern.test(reason))?.[1];
 
-/** Problems that no check can end. */
+/** The parts whose problems a check of the networks cannot repair, so they do not make checks more frequent. */
 const lasting = new Set([
   'clients',
   'connections',

@@ -37,15 +37,20 @@ export class Traffic {
   readonly #cuts: Cuts;
   /** The subnets whose peers could not be updated. */
   readonly #withWrongPeers = new Set<Presence>();
+  /** Whether the kernel has nftables for bridges, and conntrack zones. Each is undefined until it has been probed. */
   #rulesFrames: boolean | undefined;
   #hasZones: boolean | undefined;
-  /** Whether the last search found stray DNS flows. Their late responses can cause more, so the next check repeats it. */
+  /**
+   * Whether the last search found stray DNS flows, which bypass the redirect to the DNS sockets that systemd holds. Their late responses
+   * can cause more, so the next check repeats the search.
+   */
   #hadStrays = false;
 
   constructor(options: TrafficOptions) {
     this.#options = options;
     this.#rules = new Rules(options.machine, !options.hadNetworks);
     const { problems } = options;
+    // `Pace` delays rounds while changes keep coming, so that one round applies many of them.
     const pace = new Pace();
     const round = (): Promise<boolean> => problems.guard('traffic', this.#direct());
     this.#rounds = new Rounds(
@@ -70,6 +75,7 @@ export class Traffic {
     this.#rules.elements.set(ofElements);
   }
 
+  /** Drops the nftables elements of a subnet that was removed from this machine. The next update deletes them from the kernel. */
   erase(presence: Presence): void {
     const { id, table } = presence;
     this.#forgetFailure(presence);
@@ -224,6 +230,7 @@ export class Traffic {
     this.#options.problems.resolve(`peers of ${presence.id}`);
   }
 
+  /** Collects the facts about this machine that determine the text of the nftables rules. */
   async #shape(): Promise<Shape> {
     const { presences, names, hasHeldDns = false } = this.#options;
     const mesh = this.#mesh(

@@ -44,6 +44,7 @@ export async function probePeers(
   };
   if ((await addressOf(self)) === undefined)
     return { error: 'it has not received the list of nodes', unreachable: [] };
+  // `hold` makes the following check open the tunnel to all nodes for a while, even if the swarm is not encrypted yet.
   encryption.hold();
   await devices.check();
   if (encryption.error !== undefined) return { error: encryption.error, unreachable: [] };

@@ -250,6 +250,7 @@ function caExtensions(own: Buffer, issuers: Buffer | undefined): readonly Asn1[]
   ];
 }
 
+// In a subject alternative name, tag 2 is a DNS name and tag 7 an IP address, of 4 bytes for IPv4 and 16 for IPv6.
 const dnsName = (name: string): Asn1 => contextPrimitive(2, Buffer.from(name));
 function hostName(name: string): Asn1 {
   const address = parseAddress(name);

@@ -74,6 +74,7 @@ function isEcKey(spki: Uint8Array): boolean {
     const pointBytes = curve === oidHex.p256 ? 65 : curve === oidHex.p384 ? 97 : undefined;
     if (pointBytes === undefined) throw badKey('curve must be P-256 or P-384');
     const point = bitString.content;
+    // The first byte counts the bit string's unused bits. The second is 4 for an uncompressed point.
     if (point.length !== pointBytes + 1 || point[0] !== 0 || point[1] !== 4)
       throw badKey('the point must be uncompressed');
     return true;

@@ -60,6 +60,7 @@ export function signUserJwt(options: UserOptions): string {
       sub: rules(permissions.subscribe),
       // A Go duration, in ns.
       ...(respond && { resp: { max: respond.max, ttl: respond.ttlMs * 1e6 } }),
+      // -1 means no limit on subscriptions, data and payload size.
       subs: -1,
       data: -1,
       payload: -1,

@@ -27,6 +27,7 @@ export function openConnections(
 ): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { leftS, tcpState = '', responder } of conntrackEntries(text)) {
+    // `leftS` counts down from `retentionS`, so their difference is the time since the connection was closed.
     const service = services.get(responder);
     if (service === undefined || (tcpState === 'TIME_WAIT' && retentionS - leftS > recentS))
       continue;

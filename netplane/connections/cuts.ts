@@ -19,6 +19,7 @@ function addTo(
   for (const address of leaving) ends.leaving.add(address);
 }
 
+/** Returns the `conntrack` arguments that delete unanswered TCP (protocol 6) connection attempts to an address. */
 const deleteAttempts = (address: string): string => `-D -p 6 --state SYN_SENT -r ${address}`;
 
 /** Returns the `conntrack` arguments that delete the open connections of dead tasks, and pending attempts to stopping ones. */
@@ -90,6 +91,7 @@ export class Cuts {
     const addresses = [...ends.dead, ...ends.leaving];
     if (addresses.length === 0) return [];
     try {
+      // No mark is given, so all connections are listed.
       const { text } = await this.#machine.connections(undefined, addresses.some(isIPv6));
       return deletions(text, ends);
     } catch {

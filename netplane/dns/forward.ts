@@ -29,6 +29,7 @@ export async function queryUpstreams(
   const queryServer = async (server: HostPort): Promise<Buffer> => {
     const reply = await (transport === 'udp' ? queryByUdp : queryByTcp)(server, query, end.signal);
     if (reply === undefined) throw new Error('no answer');
+    // Restore the client's query ID, which is in the first two bytes.
     message.copy(reply, 0, 0, 2);
     if (!isRefusal(reply)) return reply;
     refusal ??= reply;
@@ -45,6 +46,7 @@ export async function queryUpstreams(
       const last = queryServer({ ...server, localAddress: sources?.get(server.host) });
       pending.push(last);
       const silence = pause(silenceMs, undefined, { signal: end.signal });
+      // Wait until any server so far responds, this one fails, or it has been silent for too long. The last two move on to the next.
       const found = await Promise.race([Promise.any(pending), last, silence]).catch(
         () => undefined,
       );
@@ -96,6 +98,7 @@ const recursionBit = 0x80;
 
 /** Reports whether a reply is a refusal. As in glibc, that includes an empty one from a server neither authoritative nor recursive. */
 function isRefusal(reply: Buffer): boolean {
+  // The numbers of answer records and of additional records are at the offsets 6 and 10.
   const isLame =
     (reply.readUInt8(2) & authoritativeBit) === 0 &&
     (reply.readUInt8(3) & recursionBit) === 0 &&

@@ -95,6 +95,7 @@ export const nameSource = (
   reverse: (client, address) => names.reverse(client, address),
   upstreams: (client) => {
     const taskId = names.taskAt(client) ?? '';
+    // This is '' for a standalone container with its own servers, whose file is in `standaloneDir`.
     const inRunDir = textOf(join(dir, taskId));
     const ofTask = inRunDir || textOf(join(standaloneDir, taskId));
     const machine = settingsIn(textOf(ofMachine));
@@ -106,8 +107,10 @@ export const nameSource = (
     const known = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
     const { reachable, sources } = routesTo(names, client, own);
     const servers = own.length > 0 ? reachable : known;
-    // The gateway takes one place in the engine's list, so only the daemon can query a third server.
+    // The engine's resolver (127.0.0.11) looks up all external names of such a standalone container, if it knows all of its servers.
+    // It takes three servers and the gateway is one of them, so only the daemon can query a third server of the container.
     const isLeftToEngine = inRunDir === '' && own.length > 0 && own.length < engineServersMax;
+    // The engine's resolver runs inside the container's network, so it can try unknown names on servers that this machine cannot reach.
     const mayEngineKnowMore =
       task.nameservers.includes(engineResolver) &&
       (reachable.length < own.length || own.some(isOwnLoopback));
@@ -136,6 +139,7 @@ function routesTo(
   for (const server of servers) {
     const gateway = names.gatewayOfNeighbour(client, server);
     if (gateway !== undefined) sources.set(server, gateway);
+    // An address that has no name in the cluster is an external server.
     if (gateway !== undefined || names.reverse(client, server) === undefined)
       reachable.push(server);
   }

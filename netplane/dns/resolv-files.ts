@@ -76,6 +76,7 @@ export class ResolvFiles {
       (one) => isOwnLoopback(one) || subnets.some((subnet) => isInSubnet(subnet, one)),
     );
     const text = resolvConf(gateway, { Nameservers: own, Options, Search }, ofMachine, needsEngine);
+    // An attachment is the task that represents a standalone container (`docker run --network`).
     const recordDir = isAttachment(task) && own.length > 0 ? this.#standaloneDir : this.#dir;
     const copy = join(this.#dir, task.id + copySuffix);
     await Promise.all([recordDir, this.#dir].map((dir) => mkdir(dir, { recursive: true })));

@@ -32,7 +32,7 @@ interface IncomingQuery {
   readonly reply: (message: Buffer) => void;
 }
 
-/** File descriptors of sockets that systemd holds. */
+/** File descriptors of the "held" sockets: DNS sockets that systemd keeps open, so that queries wait there while the daemon restarts. */
 export type HeldSockets = Readonly<Record<'udp' | 'tcp', number>>;
 
 const idleMs = 10_000;
@@ -162,6 +162,8 @@ export class DnsResponder {
     this.#pendingForwards += 1;
     try {
       const upstreams = names.upstreams(client);
+      // `leftToEngine` means that the engine's resolver (127.0.0.11) can query the container's own servers, for all or for unknown names.
+      // `verdict.otherwise` is the cluster's response for a name that an external one overrides, so only the daemon can decide that case.
       const isLeftToEngine =
         upstreams.leftToEngine === 'all-names' && verdict.otherwise === undefined;
       const found = isLeftToEngine

@@ -62,6 +62,7 @@ export function resolveQuery(
   }
   const found = source.resolve(client, name);
   if (found === undefined) return { kind: 'forward' };
+  // The name is the cluster's, so it is not forwarded even though it has no address now.
   if (found.addresses.length === 0) return reply([], rcode.noSuchName);
   // Record types that the name does not have are empty, which is not an error.
   const recordsOf = (type: 'A' | 'AAAA', addresses: readonly string[]): readonly Answer[] =>
@@ -71,6 +72,7 @@ export function resolveQuery(
         )
       : [];
   const answers = [...recordsOf('A', found.addresses), ...recordsOf('AAAA', found.ipv6 ?? [])];
+  // `yields` means that an external name has priority, so that a container on another node cannot take a name like `github.com`.
   if (found.yields !== true) return reply(answers);
   return { kind: 'forward', otherwise: response(query, answers, 0, transport) };
 }
@@ -124,6 +126,7 @@ function recordBytes(answer: Answer): Buffer {
   return bytes;
 }
 
+/** The encoded EDNS record (OPT), which is appended to the response if the query had one. */
 const edns = encode({
   additionals: [
     {

@@ -17,7 +17,10 @@ const publishedByNftables = /iifname != "\S+" .*?(\w+) dport .*dnat to ([\d.]+):
 const toPorts = '-m conntrack --ctstate DNAT';
 const toSubnets = `-m mark --mark ${routingMarks.toContainer}/${routingMarks.toContainer}`;
 
-/** The engine's firewall with any backend: the ports that it publishes, and natswarm's openings in it. */
+/**
+ * The engine's firewall with any backend: the ports that it publishes, and natswarm's openings in it. An opening is an ACCEPT rule for one
+ * bridge, written `KIND BRIDGE`: `names` admits DNS queries, `ports` clients of published ports, `subnets` the network's other subnets.
+ */
 export class EngineFirewall {
   readonly #run: RunProgram;
   readonly #proxies: typeof proxiedPorts;
@@ -44,6 +47,7 @@ export class EngineFirewall {
    */
   async inspect(needsIpv6 = false): Promise<Firewall> {
     const found = await this.#ipv4.read();
+    // Without its iptables rules, the engine either uses the nftables backend or has lost them.
     const ofNftables = hasStartupRules(found) ? undefined : await this.#ofNftables();
     if (ofNftables !== undefined) {
       // the engine has removed its iptables rules itself
@@ -57,6 +61,7 @@ export class EngineFirewall {
       if (needsIpv6) throw error;
       return {};
     });
+    // An engine without this chain does not manage iptables, and publishes ports only through docker-proxy processes.
     this.#usesProxies = !filter.includes('-N DOCKER-USER');
     if (this.#usesProxies) return { published: await this.#proxies(), ...ofIpv6 };
     const open = new Set([...dnsOpenings(filter), ...forwardOpenings(filter, '')]);

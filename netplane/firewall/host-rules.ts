@@ -6,6 +6,7 @@ import type { DeviceNames } from '../links/names.ts';
 import { routingMarks } from '../links/routing.ts';
 
 export interface Devices extends Pick<DeviceNames, 'bridges' | 'tunnel'> {
+  /** Whether DNS queries are redirected to sockets that systemd keeps open while the daemon restarts. */
   readonly hasHeldDns?: boolean;
 }
 
@@ -17,6 +18,10 @@ const { toContainer } = routingMarks;
 export const clientsRule = ({ bridges }: Devices): string =>
   `oifname "${bridges}" ct status dnat accept`;
 
+/**
+ * Returns natswarm's nftables rules for each kind of chain. `sealedPort` is the VXLAN port of encrypted networks inside the WireGuard
+ * tunnel, `challengePort` serves ACME challenges, and `probePort` is used to test whether a node is reachable.
+ */
 export function nftablesRules(
   devices: Devices,
 ): Readonly<Record<Hook | 'engine', readonly string[]>> {

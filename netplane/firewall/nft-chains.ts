@@ -17,10 +17,12 @@ export interface NftChain {
   readonly rules: readonly NftRule[];
 }
 
+/** Matches the name and body of each `ip` or `inet` table that is not one of natswarm's. */
 const tablePattern = /^table ((?:ip|inet) (?!(?:tunnel_|drill_)?natswarm )\S+) \{.*\n([^]*?)^\}/gm;
 const chainPattern = /^\tchain (\S+) \{.*\n([^]*?)^\t\}/gm;
 const basePattern = /^\t\ttype (?:filter|route) hook (\w+) .*policy (\w+);/m;
 const rulePattern = /^\t\t(\S.*) # handle (\d+)$/gm;
+/** Matches a rule that drops or rejects unconditionally. As a chain's last rule, it acts like the policy `drop`. */
 const finalDrop = /^(counter packets \d+ bytes \d+ )?(log .*)?(drop|reject\b.*)( comment ".*")?$/;
 
 /** Returns the chains that IPv4 packets can pass, except natswarm's own. */

@@ -4,11 +4,13 @@ import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
 
 /** Number of unused chains, beyond those after the last full load, that cause another full load. */
 const unusedChainsMax = 64;
+/** Name prefixes of the elements for UDP ports: those that lead to tasks, and those that are left to a program of the host. */
 const udpPorts = 'ip udp_services ';
 const closedUdpPorts = 'ip closed udp . ';
 
 /** natswarm's nftables on this machine. While their state is known, only changes are applied; otherwise they are replaced. */
 export class Rules {
+  /** The desired elements of the sets and maps, each named `FAMILY SET KEY`. */
   readonly elements = new Ledger();
   readonly #machine: Pick<Machine, 'nft' | 'tables'>;
   /** The current state; undefined if it is unknown. */
@@ -57,6 +59,7 @@ export class Rules {
     const [previous, wasEmpty] = [this.#loaded, this.#isEmpty];
     const text = loadText(shape);
     this.invalidate();
+    // If the rules themselves are unchanged and not too many unused chains have piled up, only the changed elements are applied.
     if (previous?.text === text && previous.chains.size <= previous.chainsMax) {
       const changes = this.elements.take();
       if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));

@@ -9,7 +9,9 @@ const removal = `add ${table}\ndelete ${table}\n`;
 
 /**
  * These rules have a table of their own, because a node without networks needs them too, and because a downgraded daemon must keep
- * `leaks`. `probes` comes after all other firewalls, so that a probe is answered only where the networks' packets would arrive.
+ * the chain `leaks`. It drops the VXLAN packets of encrypted networks (`sealedPort`) that would leave outside the WireGuard tunnel.
+ * `knocks` responds to other nodes' TCP probes with a reset, which shows them that the tunnel works. `probes` comes after all other
+ * firewalls, so that a UDP probe is answered only where the networks' packets would arrive.
  */
 const rules = (tunnel: string): string => `${table} {
   chain leaks {

@@ -114,6 +114,7 @@ export class Devices {
   async #repair(): Promise<boolean> {
     if (this.#hasLeft) return true;
     const { presences, problems, encryption, machine } = this.#options;
+    // There is nothing to set up, and the first run has already removed any leftovers.
     if (presences.size === 0 && !this.#isFirst && !encryption.isInUse) return true;
     // later changes start another run
     let current = [...presences.values()];
@@ -125,6 +126,7 @@ export class Devices {
       current = current.filter((presence) => presences.get(presence.id) === presence);
       if (found.routing !== undefined)
         await machine.ip(ruleLines(found.routing.rules, current.length > 0));
+      // This is the reason why encrypted networks cannot use the WireGuard tunnel, or undefined if they can.
       const unsealed = await encryption.update();
       const before = found.links;
       const hasCreated = await this.#makeMissing(current, found, unsealed);
@@ -166,6 +168,7 @@ export class Devices {
     this.#expectsPorts = false;
     const links = await machine.links();
     this.localBridges = [...links.keys()].filter(isLocalBridge);
+    // A subnet is settled if the engine has created its network (which gives it a name), its bridge exists, and it is still needed.
     const isSettled = ({ id, table, name }: Presence): boolean =>
       name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
     const isNew = this.#isFirst || !current.every(isSettled);
@@ -190,6 +193,7 @@ export class Devices {
   /** Reports whether IPv6 rules are needed in the engine's firewall. */
   get #opensIpv6(): boolean {
     return [...this.#options.presences.values()].some(({ table: { network } }) => {
+      // Only the ingress network, and networks with several subnets (`more`), need packets to be forwarded to their bridges.
       const { ipv6, more } = network?.overlay ?? {};
       return ipv6 !== undefined && (more !== undefined || network?.isIngress === true);
     });
@@ -229,6 +233,7 @@ export class Devices {
     const known = new Set([...presences.keys(), ...networks.map(({ id }) => id)]);
     const remaining: string[] = [];
     for (const id of known) if (!(await this.#removeIfUnneeded(id))) remaining.push(id);
+    // No earlier daemon has had networks since the boot, so no devices or firewall rules can be left over.
     if (this.#isFirst && !hadNetworks) return remaining.length < known.size;
     const devices = new Set(remaining.flatMap((id) => [names.bridge(id), names.vxlan(id)]));
     const strays = [...links.keys()].filter((name) => names.isVxlan(name) && !devices.has(name));
@@ -267,7 +272,7 @@ export class Devices {
 
   /**
    * Creates what each network lacks. Resolves with whether more than bridge ports was changed.
-   * @param unsealed why encrypted networks are not possible
+   * @param tunnelError why encrypted networks are not possible
    */
   async #makeMissing(
     current: readonly Presence[],
@@ -333,6 +338,7 @@ export class Devices {
     }
   }
 
+  /** Marks the subnet's existing connections as begun by containers, so that their replies are still routed to the bridge. */
   async #adopt(subnet: string): Promise<void> {
     const { machine, problems } = this.#options;
     const { byContainer } = routingMarks;
@@ -399,6 +405,7 @@ export class Devices {
     }
   }
 
+  /** Pairs each presence with its desired local setup. It omits those whose network or gateway is not known yet. */
   #overlays(
     current: readonly Presence[],
     { links }: ObservedNetworks,
@@ -413,6 +420,7 @@ export class Devices {
       const isOverIpv6 = isIPv6(addr) && !network.isEncrypted;
       const hasIpv6 = presence.hasIpv6 || network.overlay.ipv6 !== undefined;
       const mtu = containerMtu(network, links.get(card ?? ''), { hasIpv6, isOverIpv6 });
+      // If no local interface has the advertised address, as behind NAT, the routes select the source address of VXLAN packets.
       const any = isOverIpv6 ? '::' : undefined;
       const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);
       return overlay === undefined ? [] : [[presence, overlay] as const];

@@ -68,6 +68,7 @@ interface ContainerLink {
   readonly addr_info?: readonly { readonly local?: string }[];
 }
 
+/** Reports whether a container's interface is the other end of this bridge port: it names the port's index, and is in its subnet. */
 function leadsTo({ link_index: peer, addr_info: own = [] }: ContainerLink, port: PortMtu): boolean {
   const range = peer === port.index ? ipv4Block(port.subnet) : undefined;
   return range !== undefined && own.some(({ local = '' }) => isIn(range, ipv4Number(local) ?? -1));

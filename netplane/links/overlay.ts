@@ -45,6 +45,7 @@ export type OverlayStep =
   /** Configures the bridge's ports of containers. */
   | { readonly do: 'ports'; readonly lines: readonly string[] }
   | { readonly do: 'open'; readonly opening: Opening }
+  /** Lets this machine's processes reach published ports at 127.0.0.1 (`route_localnet`). */
   | { readonly do: 'loopback'; readonly bridge: string }
   /** Accepts responses of containers although the main routes do not lead to the bridge. */
   | { readonly do: 'loosen'; readonly bridge: string }
@@ -66,6 +67,7 @@ export function overlayOf(
   const overlay = subnetsOf(network.overlay)[subnet] ?? network.overlay;
   const { name, isInternal, isAttachable, isIngress, isEncrypted, dataPort } = network;
   const { ipv6 } = overlay;
+  // On the ingress network each node has its own gateway address, and the IPv6 gateway is derived from that.
   const own = gateway === overlay.gateway ? undefined : ipv6Of(overlay, gateway);
   return {
     id,
@@ -93,6 +95,7 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   const { links, networks, firewall, routing } = found;
   const network = networks?.find(({ id }) => id === wanted.id);
   const bridge = links.get(wanted.bridge);
+  // If the engine's networks were not listed, an existing bridge is assumed to be correct.
   const exists = bridge !== undefined && (networks === undefined || isSame(network, wanted));
   if (!exists && networks === undefined) return [];
   const steps: OverlayStep[] = [];
@@ -100,10 +103,11 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
     if (network !== undefined) steps.push({ do: 'remove', network });
     steps.push({ do: 'create', network: wanted });
   }
-  // before the bridge gets its address, which shows that this step is done
+  // This step comes before the bridge gets its MAC address, so the right MAC shows that it has been done.
   if (wanted.isIngress && !(exists && bridge.mac === wanted.mac))
     steps.push({ do: 'loopback', bridge: wanted.bridge });
   if (!(exists && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
+  // Such an address is about to be removed with its route (see `routeLines`), and open connections then depend on natswarm's marks.
   if (exists && engineAddresses(wanted, bridge).length > 0)
     steps.push({ do: 'adopt', subnet: wanted.subnet });
   const own = exists ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? []) : [];
@@ -117,6 +121,7 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   if (lines.length > 0) steps.push({ do: 'ip', lines });
   const ports = exists ? portLines(wanted, links) : [];
   if (ports.length > 0) steps.push({ do: 'ports', lines: ports });
+  // The engine's firewall must admit DNS queries (`names`), clients of published ports, and packets from the network's other subnets.
   const openings: readonly Opening[] = [
     `names ${wanted.bridge}`,
     ...(wanted.isIngress ? [`ports ${wanted.bridge}` as const] : []),
@@ -145,6 +150,7 @@ const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): bool
   network.bridge === wanted.bridge &&
   network.isInternal === wanted.isInternal;
 
+/** Returns the `ip` commands that set the bridge's MAC address, and make its frames pass the firewall rules for IP packets. */
 function bridgeLines(
   { bridge, mac, ipv6, isIngress }: LocalOverlay,
   found: NetworkDevice | undefined,

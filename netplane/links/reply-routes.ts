@@ -51,6 +51,8 @@ function replyLines(
     .map(({ Protocol, TargetPort }) => `ipproto ${ipProtocols[Protocol]} sport ${TargetPort}`);
   return [
     `route replace default via ${gateway} table ${routingTable}`,
+    // The first rule keeps the main table in charge of everything but the default route. If it exists, an earlier attempt was
+    // interrupted, and its port rules are removed before they are added again.
     ...(has(priorities.connected)
       ? [`rule flush table ${routingTable}`]
       : [`rule add priority ${priorities.connected} table main suppress_prefixlength 0`]),

@@ -38,6 +38,7 @@ export function ruleLines(found: readonly RoutingRule[], isNeeded: boolean): rea
   const others = found.flatMap((rule) =>
     rule.table === table || rule.priority === 0 ? [] : [rule.priority],
   );
+  // There are two rules: one for marked packets, ahead of all other programs' rules, and a last one for packets without another route.
   const front = Math.max(1, Math.min(frontMax, ...others.map((priority) => priority - 1)));
   const wanted = new Map(isNeeded ? [[front, `${mark} `] as const, [last, ''] as const] : []);
   // `protocol kernel`: systemd-networkd removes other programs' rules

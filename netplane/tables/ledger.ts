@@ -9,7 +9,7 @@ export interface EntryChange {
 }
 export type EntryChanges = ReadonlyMap<string, EntryChange>;
 
-/** An owner that wants a setting, and those before it that want the same one. */
+/** A linked list of the owners that want one setting, newest first. An owner is what requires settings, such as a row of a table. */
 interface Holder {
   readonly owner: string;
   readonly value: string;
@@ -67,6 +67,7 @@ export class Ledger {
     return new Map([...this.#holders].map(([name, { value }]) => [name, value]));
   }
 
+  /** Replaces a setting's list of owners, and records the change of its value for the next `take`. */
   #hold(name: string, holder: Holder | undefined): void {
     const was = this.#holders.get(name)?.value;
     const change = this.#changes.get(name) ?? { was, now: was };

@@ -55,7 +55,7 @@ export function settingsOf(table: Table, key: string, self: string, subnet = 0):
   }
 }
 
-/** Returns the network as if it had only this subnet. */
+/** Returns the network as if it had only this subnet. `overlay` describes a network's first subnet, and `overlay.more` any others. */
 function ofSubnet(network: NetworkRow, subnet: number): NetworkRow {
   const overlay =
     network.overlay.more === undefined ? undefined : subnetsOf(network.overlay)[subnet];
@@ -137,6 +137,7 @@ function ofNode(node: NodeRow, network: NetworkRow): RowSettings {
   if (remote === undefined) return none;
   const family = isIPv6(remote) ? 'ip6' : 'ip';
   const key = `${remote} . ${overlay.vni}`;
+  // The set `carriers` lists the nodes from which this network's unencrypted VXLAN packets are accepted.
   const carrier = isEncrypted ? [] : [[`${family} carriers ${key}`, ''] as const];
   if (mesh?.address === undefined || !isIngress) return { peers: [], elements: carrier };
   const mac = macOf(mesh.address);
@@ -178,8 +179,11 @@ const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow)
 /**
  * Returns the settings for a task on this node.
  *
- * A task that reaches itself by a virtual address would receive packets from its own address and respond to itself. A user's
- * container is its own service: `docker network connect` gives it a MAC that cannot be chosen (moby#48192).
+ * A task that reaches itself by a virtual IP would receive packets from its own address and respond to itself. The `hairpin` element has
+ * those packets masqueraded.
+ *
+ * A standalone container's row has its own ID as the service ID. `docker network connect` gives it a MAC that cannot be chosen, so other
+ * nodes do not know it. The `routed` element sends its frames to the gateway, which routes them to the container.
  */
 function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): RowSettings {
   const elements = dualStackAddresses(network, own).flatMap((address): Entries => {
@@ -231,6 +235,7 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): RowS
   };
 }
 
+/** Returns the settings for a service on the ingress network, which lead its published ports to its tasks. */
 function ofPublished(
   table: Table,
   network: NetworkRow,
@@ -252,6 +257,7 @@ function ofPublished(
     const hidden = [`ip ${Protocol}_hidden ${PublishedPort}`, ''] as const;
     return [
       ...leadTo(backends, 'ip'),
+      // A port that is bound to an IPv4 address is not published in IPv6.
       ...(ofIpv6.length > 0 && place.set !== 'at_address' ? leadTo(ofIpv6, 'ip6') : []),
       ...(service.hidesClients === true ? [hidden] : []),
     ];
@@ -295,6 +301,7 @@ function placeOf(bind: string | undefined): typeof anywhere {
     ? { ...anywhere, set: 'at_address', before: `${bind} . ` }
     : { ...anywhere, set: 'at_device', before: `"${bind}" . ` };
 }
+/** The place of a port on all addresses. `set` is the end of the nftables map's name, and `before` precedes the port in its key. */
 const anywhere = { family: 'ip', set: 'services', before: '' };
 
 function publishedBackends(table: Table, service: ServiceRow, self: string): readonly string[] {

@@ -36,6 +36,7 @@ export class TableFiles {
   /** Appends a change to its table's file, or rewrites the file from `table`, which already includes the change. */
   add(change: TableChange, table: { readonly size: number; whole(): TableChange }): void {
     const { networkId, isWhole } = change;
+    // A file that this process has not written yet is rewritten rather than appended to.
     const count = this.#changes.get(networkId) ?? Number.POSITIVE_INFINITY;
     try {
       if (!isWhole && count < Math.max(changesMin, table.size)) {

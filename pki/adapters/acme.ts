@@ -39,6 +39,7 @@ Object.assign(acme.axios.defaults, { timeout: 20_000, maxContentLength: 2 ** 20 
 acme.axios.interceptors.request.clear();
 acme.axios.interceptors.response.clear();
 acme.axios.interceptors.request.use(async (request) => {
+  // The only HEAD requests are those for nonces.
   if (request.method !== 'head') return request;
   const waitMs = Math.max(0, nextNonceAt - performance.now());
   nextNonceAt = performance.now() + waitMs + nonceEveryMs;
@@ -48,8 +49,10 @@ acme.axios.interceptors.request.use(async (request) => {
 acme.axios.interceptors.response.use(async (response) => {
   const { status, headers, data, config } = response;
   const { type = '', detail = `status ${status}` } = (data || {}) as AcmeProblem;
+  // The library itself repeats a request whose nonce was rejected.
   if (status < 400 || type.endsWith(':badNonce')) return response;
   const after = String(headers['retry-after']);
+  // Retry-After is either a number of seconds or a date.
   const waitMs = Number(after) * 1_000 || Date.parse(after) - Date.now();
   const { repeats = 0 } = config as { repeats?: number };
   const isLong = waitMs > pauses.maxMs;
