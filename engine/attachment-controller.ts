@@ -40,8 +40,9 @@ const appearTimeoutMs = 60_000;
  * Controls the task that attaches a standalone container to swarm networks (`domain/orchestration/sessions/attachment.ts`). The attachment lasts as long as
  * the engine has a container there, running or not, because such a container may be started again at any time without a request to
  * natswarm.
- * Its address identifies the container. Where the engine gives the address, a label does that, or its short ID among the names if
- * it was connected later.
+ *
+ * On networks where natswarm allocates the address, that identifies the container. On node-local networks, where the engine allocates
+ * it, a label with the task's ID does. A container that was connected after its creation has its short ID among the task's aliases.
  */
 export class AttachmentController implements Controller {
   readonly #task: Task;

@@ -3,7 +3,10 @@ import type { ContainerInspectInfo } from 'dockerode';
 import { dnsGatewayLabel } from '../domain/orchestration/network/container-dns.ts';
 import type { EngineClient } from './engine-client.ts';
 
-/** Returns the gateway that natswarm has put before a container's own servers. Users can set or copy the label, so it is checked. */
+/**
+ * Returns the address that natswarm has inserted as the container's first DNS server, as its label records. Users can set or copy that
+ * label, so it counts only if it matches the first server, and the container has a network namespace of its own.
+ */
 export function gatewayOf({ Config, HostConfig }: ContainerInspectInfo): string | undefined {
   const gateway = Config.Labels[dnsGatewayLabel] ?? '';
   const isShared = /^(?:host$|container:)/.test(HostConfig.NetworkMode ?? '');

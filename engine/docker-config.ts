@@ -85,7 +85,8 @@ function resourceEnv({ generic = [] }: Task): readonly string[] {
 }
 
 /**
- * Adds files, read-only, and networks that hooks have prepared.
+ * Adds what the hooks have prepared to the body: files such as secrets and configs, networks, variables and DNS servers. Files are
+ * read-only unless they are marked as writable. A default file gives way to any other mount at its path.
  * @param confines whether SELinux confines containers, so that each file needs the label of its container
  */
 export function withParts(
@@ -153,6 +154,7 @@ const ipamBody = ({ address, ipv6 }: Partial<ContainerEndpoint>): object | false
     IPAMConfig: { IPv4Address: address, ...(ipv6 !== undefined && { IPv6Address: ipv6 }) },
   };
 
+/** Converts one of the container's network endpoints to an entry of the engine's `EndpointsConfig`. */
 const endpointBody = (endpoint: NonNullable<ContainerParts['endpoints']>[string]): object =>
   'aliases' in endpoint
     ? { Aliases: endpoint.aliases, ...ipamBody(endpoint) }
@@ -171,7 +173,7 @@ function hostConfig(task: Task, spec: ContainerSpec) {
     RestartPolicy: { Name: 'no' },
     NetworkMode: networkMode(task),
     PortBindings: portBindings(task),
-    // volumes of the cluster come from a hook
+    // A hook adds the CSI (`cluster`) volumes. A tmpfs with options in the label `natswarm.tmpfs` goes into `Tmpfs` instead.
     Mounts: spec.Mounts?.filter(
       ({ Type, Target = '' }) => Type !== 'cluster' && !(Type === 'tmpfs' && tmpfs.has(Target)),
     ),
@@ -184,7 +186,7 @@ function hostConfig(task: Task, spec: ContainerSpec) {
     Init: spec.Init ?? undefined,
     Sysctls: spec.Sysctls,
     CapAdd: spec.CapabilityAdd,
-    // with raw sockets, a routed task could pose as the proxy
+    // With raw sockets, a task behind the HTTPS proxy could forge the proxy's address.
     CapDrop:
       task.proxyRole === 'backend'
         ? [...(spec.CapabilityDrop ?? []), 'CAP_NET_RAW']

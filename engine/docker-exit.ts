@@ -39,13 +39,14 @@ export async function judgeExit(
     if (events.signalOf(id) === 'stop') return interrupted;
     if ((await pastEvents(docker, id, ['stop'], scope)).length > 0) return interrupted;
   }
-  // A user's unit may stop all containers as a step of the shutdown.
+  // A user's systemd unit may stop all containers while the machine shuts down.
   if (events.signalOf(id) && (await isShuttingDown?.())) return interrupted;
 
   if (exitError(exit) !== undefined) return exit;
   if (!mayFinish(task.serviceLabels)) return recorded ? { ...exit, kind: recorded } : exit;
 
-  // Such a service is usually a server, so it is restarted unless the engine remembers an exit without a signal.
+  // The exit code is 0, and the service's restart label `unless-done` would count that as finished. Such a service is usually a server,
+  // so it is restarted unless the engine remembers an exit without a signal.
   const actions = await pastEvents(docker, id, ['kill', 'die'], scope);
   const isDone = actions.join() === 'die' && !(await isShuttingDown?.());
   return isDone ? exit : { ...exit, reason: 'stopped from outside' };

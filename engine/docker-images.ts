@@ -58,7 +58,8 @@ interface Attempt {
 
 /**
  * Pulls images for all tasks. It makes one attempt at a time for each reference and set of credentials, and caches the result for
- * `pullRememberedMs`, so that neither thirty replicas nor a crash loop make thirty attempts.
+ * `pullRememberedMs`, so that neither thirty replicas nor a crash loop make thirty attempts. A registry is called "silent" if it did not
+ * respond in time. Tasks then start with the image that the engine already has.
  */
 export class Images {
   readonly #docker: Docker;
@@ -137,6 +138,7 @@ export class Images {
   }
 
   #begin(key: string, image: string, auth: string | undefined): PendingPull {
+    // `abort` fires when all callers have left. `cancellation` ends the engine call: then too, or when the registry is silent.
     const abort = new AbortController();
     const silence = new AbortController();
     const registry = registryOf(image);

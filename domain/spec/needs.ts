@@ -13,7 +13,7 @@ export const noNeeds: Needs = { nanoCpus: 0, memoryBytes: 0, generic: none, port
 export const isEmpty = ({ nanoCpus, memoryBytes, generic, ports }: Needs): boolean =>
   nanoCpus === 0 && memoryBytes === 0 && generic.length === 0 && ports.length === 0;
 
-/** Combines the amounts of each resource, for example with `Math.min`. A port has the amount 1 or 0. */
+/** Combines two tasks' needs resource by resource, for example with `Math.min`. A port counts as 1 if it is needed, and else as 0. */
 export function combined(a: Needs, b: Needs, combine: (a: number, b: number) => number): Needs {
   const countIn = ({ generic }: Needs, kind: string): number =>
     generic.filter((one) => one.kind === kind).reduce((sum, { count }) => sum + count, 0);
@@ -47,6 +47,7 @@ export function needsOf(task: Pick<Task, 'spec' | 'endpoint'>): Needs {
   };
 }
 
+/** Returns one need for each host address on which the port is published. The address '' stands for all of the node's addresses. */
 function portNeedsOf(port: PortConfig, labels: Labels | undefined): readonly PortNeed[] {
   const bound = hostAddressesOf(port, labels).map(addressText);
   const isOnAll = bound.length === 0 || bound.includes('0.0.0.0') || bound.includes('::');

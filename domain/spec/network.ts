@@ -28,6 +28,7 @@ const createType = struct('network.CreateRequest', {
   CheckDuplicate: omitEmpty(boolType),
   Driver: always(textType()),
   Scope: always(textType()),
+  // The field exists from API version 1.48 on.
   EnableIPv4: pointer(boolType, 48),
   EnableIPv6: pointer(boolType),
   IPAM: pointer(
@@ -190,7 +191,7 @@ function checkOptions(wire: Wire): void {
   for (const [name, { least, most }] of Object.entries(numberOptions)) {
     const value = Object.hasOwn(options, name) ? options[name] : undefined;
     if (value === undefined) continue;
-    // one identifier for each subnet
+    // The option for VXLAN identifiers (VNIs) lists one for each subnet. One more is read, to detect a list that is too long.
     const numbers = name === vniOption ? value.split(',', subnets + 1) : [value];
     const isValid = (one: string): boolean =>
       /^\d{1,9}$/.test(one) && Number(one) >= least && Number(one) <= most;

@@ -32,7 +32,7 @@ export const clusterNetworks = ({
         (target) => !predefinedNetworks.has(target),
       );
 
-/** Returns the IDs of the task's networks that its node's engine creates for itself. */
+/** Returns the IDs of the task's node-local networks, such as macvlan ones. They are those on which the leader gave it no address. */
 export const localNetworks = ({
   spec,
   addresses = [],

@@ -65,7 +65,10 @@ export const publishedPorts = ({
 }: Pick<Service, 'spec' | 'endpoint'>): readonly PortConfig[] =>
   withAllocatedPorts(spec.EndpointSpec?.Ports ?? [], endpoint?.ports ?? []);
 
-/** Gives each mesh port without a published port the allocated one for its target and protocol, unless the spec names that one itself. */
+/**
+ * Fills in the published port of each routing mesh port that names none, from the earlier allocation with the same target port and
+ * protocol. An allocation is used only once, and not at all if the spec now publishes that port explicitly.
+ */
 export function withAllocatedPorts(
   ports: readonly PortConfig[],
   allocated: readonly PortConfig[],

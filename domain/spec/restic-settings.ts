@@ -25,6 +25,7 @@ const certificate =
 /** Returns a variable's value. One that looks like a comment is kept, because a repository may have been created with such a password. */
 const valueIn = (raw: string): string => (/^\s+#/.test(raw) ? raw.trim() : envValue(raw));
 
+/** Returns a variable's value as earlier versions parsed it, with any trailing comment as a part of it. */
 const literalIn = (raw: string): string => unquoted(raw.trim());
 
 function lineProblem(name: string, raw: string): string {
@@ -36,7 +37,7 @@ function lineProblem(name: string, raw: string): string {
 }
 
 function variablesIn(text: string, read: (value: string) => string): Labels {
-  // the line breaks stay, so that errors have the right line number
+  // Certificates are cut out, because they are read separately. Their line breaks stay, so that errors have the right line number.
   const lines = envLines(text.replaceAll(certificate, (pem) => pem.replaceAll(/[^\n]/g, '')));
   const env: Record<string, string> = {};
   for (const { number, name = '', raw } of lines) {
@@ -51,6 +52,7 @@ function variablesIn(text: string, read: (value: string) => string): Labels {
 function environmentOf(variables: Labels, volume: string): Labels {
   const { AWS_REGION: region, AWS_CA_BUNDLE, RESTIC_CACERT = AWS_CA_BUNDLE, ...env } = variables;
   const { RESTIC_REPOSITORY: base = '' } = env;
+  // These locations have the form `b2:BUCKET:PATH`, so a bare bucket needs a colon before the volume's name.
   const separator = /^(b2|azure):[^:]*$/.test(base) ? ':' : '/';
   return {
     ...(region && { AWS_DEFAULT_REGION: region }),
@@ -93,7 +95,7 @@ export function resticSettings(text: string, volume: string): ResticSettings {
     throw invalid(
       'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
     );
-  // restic would reject it, and print it
+  // The password in a `rest:` URL contains an unescaped `/`, `?` or `#`. restic would reject the URL, and print it with the password.
   if (/^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@/?#]*[/?#][^@]*@/.test(base) && !base.includes('//['))
     throw invalid(
       'the password in RESTIC_REPOSITORY has special characters: set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD instead',
@@ -103,6 +105,7 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   );
   if (roots.length === 0 && !(RESTIC_CACERT ?? AWS_CA_BUNDLE ?? '/').startsWith('/'))
     throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
+  // The fallbacks follow: the password as earlier versions parsed it, then the location too, then the secret's older password lines.
   const password = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
   const location = literal['RESTIC_REPOSITORY'] ?? '';
   // Earlier versions refused a location that is only valid without its comment, so no repository can exist there.

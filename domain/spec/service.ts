@@ -61,6 +61,7 @@ export const taskType = struct('swarm.TaskSpec', {
   Runtime: omitEmpty(textType('swarm.RuntimeType')),
 });
 
+/** The number 41 marks the fields that exist from API version 1.41 on. */
 const modeType = struct('swarm.ServiceMode', {
   Replicated: pointer(struct('swarm.ReplicatedService', { Replicas: pointer(uint64) })),
   Global: pointer(struct('swarm.GlobalService', {})),

@@ -5,6 +5,7 @@ const lengthMax = 200;
 export const delimiters = /[@:+=,!$&'()*]/g;
 const routeForm = /^(?:\/(?!\.\.?(?:\/|$))[\w.~@:+=,!$&'()* \p{L}\p{M}\p{N}\p{So}-]+)*$/u;
 
+/** These two texts describe the valid paths in error messages. */
 export const pathForm = `a path prefix such as /api or /caf%C3%A9, of up to ${lengthMax} characters, without a query or any of ;%"\\^|<>[]{}\``;
 export const probeForm = `none, or a path such as /health?full=1, of up to ${lengthMax} characters without spaces`;
 
@@ -25,7 +26,9 @@ export function pathIn(text: string): string | undefined {
 /** Returns a probe's path and query as they appear in a request line, or undefined if they are invalid. */
 export function probeIn(text: string): string | undefined {
   if (text.length > lengthMax || !/^\/[^\s\p{Cc}#\\]*$/u.test(text)) return undefined;
+  // The segments `.` and `..` are refused, because `URL` would resolve them to another path.
   if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(text)) return undefined;
   const { pathname, search } = new URL(`http://task${text}`);
+  // The length is checked again, because percent-encoding may have added to it.
   return [pathname + search].find(({ length }) => length <= lengthMax);
 }

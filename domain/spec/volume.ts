@@ -112,7 +112,7 @@ export function adoptedVolumeFrom(
   if (!isId(id)) throw invalid('a volume that is taken over needs its ID of 25 characters');
   if (VolumeID === '')
     throw invalid('a volume that is taken over needs the VolumeID of its plugin');
-  // in any other state the plugin may or may not have attached it, and publishing can be repeated
+  // In any state but `published`, the CSI plugin may or may not have attached the volume. It is published again, which is harmless.
   const publications = PublishStatus.map(
     ({ NodeID = '', State = 'published', PublishContext: context }) =>
       compact({

@@ -24,6 +24,8 @@ export function assertCopyRules(before: Home | undefined, after: Home): void {
     assert(!(isHome(copy) && copy.isPruned), `${where} is a home, and cannot be erased`);
     const old = before?.copies.find((one) => isSameCopy(one, copy));
     if (copy.erasingAt === undefined || copy.erasingAt === old?.erasingAt) continue;
+    // This change allows the node to erase the copy. A user must have requested that (`isPruned`). Unless the user has given up the
+    // whole volume (proof `none`), the same decision must have seen every home on its disk, so that `seenAt` equals `erasingAt`.
     const homes = homesOf(after);
     const isProven =
       homes.length > 0 &&

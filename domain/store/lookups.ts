@@ -41,7 +41,10 @@ export const proxyServiceOf = (view: View): Service | undefined =>
 /** Reports whether the swarm is a drill: a restored swarm that runs beside the real one. It stays a drill for as long as it exists. */
 export const isDrill = (view: View): boolean => recoveryOf(view)?.restore?.isDrill === true;
 
-/** Returns all snapshots of stacks that a rollback may restore. */
+/**
+ * Returns all snapshots of stacks that a rollback may restore: each release's own, those after later changes by other commands
+ * (`drifts`), and the one from before a deploy that is in progress.
+ */
 export const retainedContents = (view: Pick<View, 'list'>): readonly StackContent[] =>
   [...view.list('release')].flatMap(({ content, work, drifts = [] }) => [
     content,

@@ -16,6 +16,7 @@ import { Collection } from './collection.ts';
 import { assertSuccession } from './succession.ts';
 import type { View } from './view.ts';
 
+/** Returns an object's metadata after a change. Nodes and services also record the version that last wrote their spec. */
 function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): Meta {
   const meta = {
     version: tx.index,
@@ -87,7 +88,10 @@ export class Store implements View {
     return tx.changes.map((change) => this.#change(change, tx));
   }
 
-  /** Adds changes to the transaction applied last, in a leader's draft of a record. */
+  /**
+   * Applies changes that the leader has not written to the log yet. Unlike `apply`, it accepts the same index again, so that several
+   * decisions can share one log record. It also asserts that each change is allowed, while it can still be refused.
+   */
   extend(tx: Transaction): Applied[] {
     assert(tx.index >= this.#index, `transaction ${tx.index} is before ${this.#index}`);
     this.#index = tx.index;

@@ -24,7 +24,10 @@ const mostMs = 365 * 86_400_000;
 export const jobDurationIn = (labels: Labels, setting: Setting): number | undefined =>
   durationWithin(labelOf(labels, jobLabels[setting]) ?? '', leastMs[setting], mostMs);
 
-/** Reports whether the leader records the outcome of the service's runs. A template only passes its labels on. */
+/**
+ * Reports whether the leader records the outcome of the service's runs. It does for a one-off job of a bus client (which has a
+ * `jobDigest`), and for a job with a timeout or a retention. A job template never runs, and only passes its labels on to its jobs.
+ */
 export const hasOutcome = ({ spec, jobDigest }: Pick<Service, 'spec' | 'jobDigest'>): boolean =>
   spec.Mode.ReplicatedJob !== undefined &&
   !isJobTemplate(spec) &&

@@ -71,6 +71,7 @@ type Holder = keyof typeof knownLabels;
 const holders = Object.keys(knownLabels) as readonly Holder[];
 const all: readonly string[] = Object.keys(labelDescriptions);
 
+/** How to set a label on each kind of object. The text ends the error about a label that was put on the wrong kind. */
 const hints: Readonly<Record<Holder, string>> = {
   service: ': --label, in a stack file "labels" below "deploy"',
   container: ': --container-label, in a stack file "labels" of the service instead of "deploy"',
@@ -91,6 +92,7 @@ const resemblesOwnLabel = (name: string): boolean =>
 export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
   const own: readonly string[] = knownLabels[holder];
   for (const name of Object.keys(labels)) {
+    // The label of a named HTTP route, such as `natswarm.http.admin.auth`, is listed as `natswarm.http.auth`.
     const plain = withoutRouteName(name);
     if (own.includes(plain) || Object.hasOwn(before, name) || !resemblesOwnLabel(name)) continue;
     const right = holders

@@ -19,7 +19,7 @@ export const publishLabels = Object.values(names);
 export type Publishing = Required<Pick<ServiceRow, 'hidesClients' | 'prefersLocal'>> &
   Pick<ServiceRow, 'bind' | 'takesOver'>;
 
-/** A valid interface name of Linux; a value that looks like an address must be one. */
+/** Matches a Linux interface name. Names of only digits and dots are excluded, so that a mistyped address is refused. */
 const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
 const isBindTarget = (text: string): boolean =>
   ipv4Number(text) !== undefined || interfaceName.test(text);
@@ -57,7 +57,7 @@ export function publishingOf(labels: Labels): Publishing {
   };
 }
 
-/** Separates the ports that have their own address. */
+/** Splits the ports into those that the label `bind-ports` binds to an address or interface (`boundPorts`), and all others. */
 export function splitByBinding(
   all: readonly PortConfig[],
   labels: Labels,

@@ -43,8 +43,8 @@ export function checkQuorumLabel({ Labels: labels, Mode }: ServiceSpec): void {
 }
 
 /**
- * Adds the present label to a spec that a rollback restores. Without it, the rollback of the deploy that has added the label would
- * stop all members at once. The label excludes autoscaling.
+ * Copies the service's present quorum label into the spec that a rollback restores. Otherwise, rolling back the deploy that added the
+ * label would stop all database members at once. The restored spec loses its autoscaling labels, which cannot be combined with it.
  */
 export function withQuorumOf(present: ServiceSpec, restored: ServiceSpec): ServiceSpec {
   const value = present.Labels[quorumLabel];

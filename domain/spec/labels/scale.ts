@@ -92,6 +92,7 @@ function loadTargetOf(labels: Labels): ScaleTarget | undefined {
   const source = loadSourceOf(labels);
   const reserved = metricValueIn(labelOf(labels, names.target) ?? '', undefined) ?? 0;
   if ((source === undefined && !takesPushedMetric(labels)) || reserved <= 0) return undefined;
+  // A URL without a host (`ownPort`) is queried on each task. Any other URL, and a pushed metric, measure the whole service.
   return { measure: 'load', share: 1, reserved, isOfService: source?.ownPort === undefined };
 }
 
@@ -103,10 +104,12 @@ function connectionsTargetOf(labels: Labels): ScaleTarget | undefined {
 
 type RuledSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'EndpointSpec'>;
 
+/** Reports whether the service scales to zero while it has no connections, which `natswarm.scale.min=0` enables. */
 const sleeps = (labels: Labels): boolean => countIn(labelOf(labels, names.min) ?? '', 0) === 0;
 
 /** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
 export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
+  // The maximum is required, except for a service that scales to zero: that one has at most one replica by default.
   const max = countIn(labelOf(spec.Labels, names.max) ?? (sleeps(spec.Labels) ? '1' : ''));
   if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
   const used = (['cpu', 'memory'] as const).flatMap((measure) => targetOf(spec, measure) ?? []);
@@ -198,7 +201,7 @@ export function checkScaleLabels(spec: RuledSpec): void {
   const target = [names.cpu, names.memory, names.url, names.target, names.connections].find(
     (name) => labelOf(Labels, name) !== undefined,
   );
-  // a service that only sleeps has one task at most
+  // Only a service that scales to zero and has no scaling target may omit the maximum, which is then 1.
   if (labelOf(Labels, names.max) === undefined && (target !== undefined || !sleeps(Labels)))
     throw invalid(`label ${target ?? given} needs the label ${names.max}`);
   checkLoadLabels(Labels);

@@ -13,6 +13,10 @@ export const volumeLabels = {
   anonymous: 'natswarm.volumes.anonymous',
 } as const;
 
+/**
+ * With `pinned`, a task waits for the node that has its volume. With `prefer`, it starts elsewhere without its data if that node is
+ * unavailable. With `any`, volumes do not affect scheduling.
+ */
 const policies = ['pinned', 'prefer', 'any'] as const;
 export type VolumePolicy = (typeof policies)[number];
 
@@ -23,17 +27,24 @@ export const volumePolicyIn = (labels: Labels = {}): VolumePolicy | undefined =>
 export const volumePeersIn = (labels: Labels): readonly string[] =>
   itemsOf(labels, volumeLabels.peers);
 
+/** Reports whether the service's label says that a new task takes over all anonymous volumes of the task that it replaces. */
 export const keepsAnonymous = (labels: Labels): boolean =>
   wordOf(labels, volumeLabels.anonymous) === 'keep';
 
-/** Reports whether a service may keep any anonymous volume. Without the label, it keeps those at data paths (`data-paths.ts`). */
+/**
+ * Reports whether a service may keep any anonymous volume. Without the label, it keeps those at data paths: the well-known data
+ * directories that `data-paths.ts` lists.
+ */
 export const mayKeepAnonymous = (labels: Labels): boolean =>
   keepsAnonymous(labels) ||
   (wordOf(labels, volumeLabels.anonymous) === undefined && volumePolicyIn(labels) !== 'any');
 
 type Keeper = Pick<Task, 'serviceLabels' | 'run' | 'discardsData'>;
 
-/** Reports whether a task keeps the anonymous volumes at data paths. A job does so only with the label. */
+/**
+ * Reports whether a task keeps the anonymous volumes at data paths. A job's task (which has a `run`) does so only with the label
+ * `keep`. The same holds if the service's or the swarm's present labels have turned the default off (`discardsData`).
+ */
 export const keepsData = ({ serviceLabels, run, discardsData }: Keeper): boolean =>
   keepsAnonymous(serviceLabels) ||
   (mayKeepAnonymous(serviceLabels) && run === undefined && !discardsData);
@@ -65,7 +76,10 @@ export const isNodeLocal = (
   (driver || 'local') === 'local' &&
   !/^(nfs|cifs|smb|ceph|glusterfs|tmpfs)/.test(options?.['type'] ?? '');
 
-/** Returns the name of a slot's anonymous volume at `target`. A new service of the same name starts empty, as in Compose. */
+/**
+ * Returns the name of a replica's anonymous volume at `target`, such as `db.1-var-lib-mysql.k3x9a0bc`. It ends with the start of the
+ * service's ID, so a new service of the same name starts empty, as in Compose.
+ */
 export function anonymousVolumeName(
   task: Pick<Task, 'serviceId' | 'serviceName' | 'slot'>,
   target: string,
@@ -80,4 +94,5 @@ export const anonymousPathOf = (name: string): string =>
     .replaceAll('-', '/')
     .replaceAll(/_([\da-f]{2})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
 
+/** Lists the bind-mounted directories that are tracked like volumes: tasks stay on their node, and recovery backs them up. */
 export const directoriesLabel = 'natswarm.directories';

@@ -12,6 +12,10 @@ type Flow = 'go on' | 'break' | 'continue';
 /** Maximum depth of templates that call each other. */
 const depthMax = 200;
 
+/**
+ * One run of a template. `dot` is the current value, which a template writes as `.`. The budget limits the output's size and the number
+ * of steps, so a step without output calls `spend(0)`.
+ */
 export class Evaluation {
   readonly #templates: TemplateSet;
   readonly #name: string;

@@ -16,6 +16,7 @@ export interface EvaluationResources {
   readonly functions: Functions;
 }
 
+/** Evaluates expressions. `dot` is the current value, which a template writes as `.`, and `piped` is the result from the left of `|`. */
 export class Expressions {
   /** The template that is evaluated and the node, for error texts. */
   template: string;
@@ -147,6 +148,7 @@ export class Expressions {
     }
   }
 
+  /** Throws for a wrong number of arguments. `given` includes a piped value; `written` does not, and Go reports it for variadic calls. */
   #checkCount(name: string, called: TemplateFunction, given: number, written: number): void {
     const wanted = called.parameters.length;
     if (called.more !== undefined && given < wanted)
@@ -168,6 +170,7 @@ export class Expressions {
     throw this.error(`error calling call: non-function ${name} of type ${typeOf(callee)}`);
   }
 
+  /** Implements `and` and `or`: returns the first argument whose truth is `stopsAt`, or else the last one. The rest is not evaluated. */
   #shortCircuit(wanted: boolean, args: readonly Operand[], piped: Piped, dot: Any): Any {
     let value: Any;
     for (const arg of args) {

@@ -124,6 +124,7 @@ function formatUnicode(value: bigint, format: Directive): string {
 /** Pads the exponent of a number in scientific notation to at least two digits, as Go does. */
 const exponential = (text: string): string => text.replace(/e([+-])(\d)$/, 'e$10$2');
 
+/** Formats a number for `%g`: in scientific notation if its exponent is large or very small, and without trailing zeros. */
 function general(x: number, precision: number | undefined): string {
   if (precision === undefined) return formatG(x);
   const digits = precision || 1;

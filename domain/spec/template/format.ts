@@ -48,6 +48,7 @@ class Arguments {
     this.#values = values;
   }
 
+  /** Starts the next directive, which an invalid index in the previous one does not affect. */
   begin(): void {
     this.#isBad = false;
   }

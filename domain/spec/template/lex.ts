@@ -127,6 +127,7 @@ class Lexer {
     }
   }
 
+  /** Reports whether the trim marker of `{{- ` is at this offset. A marker takes two characters, so a delimiter with one has four. */
   #startsTrimmed = (at: number): boolean => /^-[ \t\r\n]/.test(this.#source.slice(at, at + 2));
 
   /** Returns the length of the closing delimiter at an offset, including its trim marker, or 0 if there is none. */
@@ -210,6 +211,7 @@ class Lexer {
     return next === undefined || ' \t\r\n.,|:)('.includes(next) || this.#delimiter(at) !== 0;
   }
 
+  /** Reads a number. A sign directly after it begins the imaginary part of a complex number, such as `1+2i`. */
   #number(): boolean {
     const first = matchAt(number, this.#source, this.#at) ?? '';
     let end = this.#at + first.length;

@@ -47,11 +47,13 @@ export class TokenReader {
     if (this.peek().kind === 'space') this.#next += 1;
   }
 
+  /** Skips white space, and returns the next token without consuming it. */
   peekSpaced(): Token {
     this.skipSpace();
     return this.peek();
   }
 
+  /** Skips white space, and consumes the next token. */
   takeSpaced(): Token {
     this.skipSpace();
     return this.take();

@@ -16,7 +16,7 @@ export const firstStartLevel = 30;
 /** From this level on, a node keeps the anonymous volumes at data paths even if the service has no label for that. */
 export const keptDataLevel = 30;
 
-/** The level of the last release. No decision runs below it, and no node below it gets a session. */
+/** The lowest supported level, which is that of the last release. A leader decides nothing below it, and refuses nodes below it. */
 export const floorLevel = 29;
 
 export const isBelowFloor = (holder: Parameters<typeof levelOf>[0]): boolean =>

@@ -29,10 +29,13 @@ export const serviceKind = kindRow<Service>()({
     backup: ({ spec }) => volumesSavedBy(spec.TaskTemplate),
     /** Dispatched jobs, by the name of their template. */
     template: ({ dispatch }) => dispatch?.template,
+    /** Dispatched jobs that have not finished, by the name of their template. */
     unfinished: ({ dispatch }) => (dispatch?.stage === 'finished' ? undefined : dispatch?.template),
+    /** Services whose tasks are bus clients. This index, `routed` and `mesh` list all their services under one fixed key. */
     client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
     /** The services of a replicated database, by its cluster. */
     quorum: ({ spec }) => quorumOf(spec),
+    /** Services to which the HTTPS proxy routes requests. */
     routed: ({ spec }) => httpRoutesOf(spec.Labels) && 'routed',
     mesh: ({ endpoint }) => (portsIn(endpoint?.ports).some(isMeshPort) ? 'mesh' : undefined),
   },

@@ -18,6 +18,7 @@ import { requestKind } from './request.ts';
 import { serviceKind } from './service.ts';
 import { taskKind } from './task.ts';
 
+/** Describes secrets and configs for the store. Only the newest version of each is found by name; older ones have `replacedBy`. */
 const dependencyKind = kindRow<Dependency>()({
   hasVersionOfSpec: false,
   indexes: {
@@ -40,10 +41,12 @@ export const table = {
   cluster: kindRow<Cluster>()({ hasVersionOfSpec: false, indexes: {} }),
   config: dependencyKind,
   domain: kindRow<Domain>()({ hasVersionOfSpec: false, indexes: {} }),
+  /** A service's failed task that has left the task history, and whose container and log are kept. */
   evidence: kindRow<Evidence>()({
     hasVersionOfSpec: false,
     indexes: { task: ({ task }) => task.id, node: ({ task }) => task.nodeId },
   }),
+  /** The record of which nodes have a copy of a local volume. */
   home: kindRow<VolumeHome>()({
     hasVersionOfSpec: false,
     indexes: {

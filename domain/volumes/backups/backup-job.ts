@@ -31,6 +31,7 @@ export function jobName(
   return isTaken ? `${name}-${newId().slice(0, 6)}` : name;
 }
 
+/** Returns the spec of a backup job without volumes or settings. With the schedule `never`, it runs only when it is forced to. */
 export const emptyJob = (Name: string): ServiceSpec => ({
   Name,
   Labels: { [scheduleLabel]: never },

@@ -50,7 +50,10 @@ export function awaitsConsent(view: View, name: string): boolean {
 }
 export const consentAdvice = 'run "natswarm recovery enable" again to include directories';
 
-/** Reports whether a running backup may still remove the volume's snapshots, because it began before a reader requested them. */
+/**
+ * Reports whether a running backup may still remove the volume's expired snapshots. A backup that begins after a restore or a
+ * verification was requested removes none (`skipsRetention`).
+ */
 export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
   backupTasksOf(view, volume).some(
     (task) =>
@@ -118,6 +121,7 @@ export function backupFailureOf(view: View, volume: string): string | undefined 
 export const lastBackupWarningOf = (view: View, { id, backup }: Home): string | undefined =>
   backup?.warning && backupFailureOf(view, id) === undefined ? backup.warning : undefined;
 
+/** Returns the volume's record (`home`) with a completed backup task entered as its last backup, unless it has that or a later one. */
 function backedUp(view: View, home: Home, task: Task): Home {
   const { lastBackupAt = 0, backup } = home;
   const { at, err: warning } = task.status;
@@ -131,5 +135,6 @@ function backedUp(view: View, home: Home, task: Task): Home {
   const dataId = terms?.dataId ?? copy?.dataId;
   const isDump = backupPlanOf(task.spec)?.method === 'dump' || undefined;
   const next = { ...home, lastBackupAt: at, backup: { dataId, repository, warning, isDump } };
+  // Data that a user has restored or imported may begin a new series of snapshots (`mayBranch`). This backup has used that permission.
   return copy && terms?.mayBranch && copy.dataId === dataId ? historyBegun(next, copy) : next;
 }

@@ -54,6 +54,7 @@ export const hasTag = (snapshot: Pick<StoredSnapshot, 'tags'>, name: string): bo
 
 const identityOf = (snapshot: StoredSnapshot): string => tagOf(snapshot, 'data') ?? initialHistory;
 
+/** The tag `inherits=ID` is a claim: it says that the snapshot continues the history of the data with that identity. */
 const claim = 'inherits=';
 const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
   tags.filter((tag) => tag.startsWith(claim)).map((tag) => tag.slice(claim.length));
@@ -64,12 +65,14 @@ export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly S
   const complete = [...runs.values()].flatMap((parts) => {
     const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
     const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));
+    // A receipt's tag has the start of the ID of the snapshot that it declares complete. '-' matches no ID.
     const proven =
       receipt && parts.find(({ id }) => id.startsWith(tagOf(receipt, snapshotTags.receipt) || '-'));
     const data = tagged ?? (proven && { ...proven, tags: [...proven.tags, ...receipt.tags] });
     return data ? { ...data, parts: parts.map(({ id }) => id) } : [];
   });
   complete.sort((a, b) => a.at - b.at);
+  // This maps each claimed identity to the one that continues it, so that the snapshots of both form one history.
   const heirs = new Map(
     complete.flatMap((one) => claimsOf(one).map((old) => [old, identityOf(one)])),
   );
@@ -148,6 +151,8 @@ export function nextHistory(
     return continuing(dataId);
   if (terms === undefined)
     return continuing(newest.history === initialHistory ? initialHistory : dataId);
+  // The repository has only snapshots of other identities. The leader's permissions apply only to the data that it expected here:
+  // `mayInherit` continues the newest history, because the data is the same, and `mayBranch` begins a new one beside it.
   const isExpected = (terms.dataId ?? dataId) === dataId;
   if (isExpected && terms.mayInherit) return continuing(newest.history);
   const hasNoData = snapshots.every(({ bytes }) => bytes === 0);
@@ -213,6 +218,7 @@ export function expiredSnapshots(
     [...retainedSnapshots, firstPassOf(stored, latest) ?? latest].map(({ id }) => id),
   );
   const byId = new Map(stored.map((one) => [one.id, one]));
+  // A retained snapshot without its own tag `complete` needs its receipt, or it would count as the leftover of a failed run.
   for (const { id, parts } of retainedSnapshots)
     if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))
       for (const part of parts)
@@ -265,6 +271,7 @@ export const runIdOf = (volumes: readonly string[], unique: string): string =>
 export function latestTogether<T extends { readonly run?: string | undefined }>(
   lists: readonly (readonly T[])[],
 ): readonly (T | undefined)[] {
+  // A run's ID begins with a digest of its volumes, so this is equal for the volumes that were last backed up together.
   const groupOf = (list: readonly T[]): string | undefined => list.at(-1)?.run?.split('.')[0];
   return lists.map((list) => {
     const peers = lists.filter((other) => groupOf(other) === groupOf(list));

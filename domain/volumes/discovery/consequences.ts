@@ -26,8 +26,9 @@ import {
 import { listed } from '../../common/words.ts';
 
 /**
- * Describes a command's effect on volumes and backup jobs, from the state before it. The docker CLI prints no part of a successful response
- * to these commands, so its users get `…Note`, which continues one of Docker's refusals. Other clients also get `…Warnings`.
+ * Describes what a command, such as `docker node rm` or `docker service rm`, does to volumes and backup jobs, from the state before it.
+ * The docker CLI prints nothing of these commands' successful responses, so the `…Note` functions extend Docker's error messages instead.
+ * The `…Warnings` functions serve other clients. A `Home` is the record of a local volume, with its copies on the nodes.
  */
 
 const warningsMax = 20;
@@ -53,7 +54,10 @@ function warningsFrom(find: () => readonly Notice[]): WithWarnings {
   }
 }
 
-/** Names the services whose held replicas are replaced when this node is drained or removed. */
+/**
+ * Warns of replicas on shared storage whose replacement waits because they may still run on this unresponsive node. Draining or removing
+ * the node ends that wait, so two tasks could write to the same storage.
+ */
 function writerNotices(view: View, nodeId: string): readonly Notice[] {
   const node = view.node(nodeId);
   const held = (node ? soleWritersOn(view, node) : []).filter((task) => writerWaitOf(view, task));
@@ -85,7 +89,7 @@ export const nodeWarnings = (
       const copy = copiesIn(home, 'live').find((one) => one.nodeId === nodeId);
       if (copy === undefined) return [];
       const volume = strandedVolume(view, home, copy, condition);
-      // by the time of a move, the home would be the new, empty volume
+      // The advice is `adopt` and not `move`: once the tasks have left, a move would take the new, empty volume as its source.
       const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(hostOfNode(view, nodeId))}"`;
       if (leaving?.has(home.id)) return copy.isOnNetwork ? [] : [{ ...volume, remedy }];
       const job = backupJobOf(view, home.id);

@@ -29,7 +29,10 @@ import { utcTime } from '../../common/words.ts';
 import { isRequired } from '../../orchestration/volume-placement/expectations.ts';
 import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 
-/* Compares a deploy or rollback with the directories on the nodes, before it stops any task. */
+/*
+ * Compares a deploy or rollback with the directories on the nodes, before it stops any task. A tracked directory is a bind mount source
+ * that the label `natswarm.directories` lists. Like a volume, it has a record (`Home`) of the nodes that have its data.
+ */
 
 export interface NodePath {
   readonly nodeId: string;
@@ -111,6 +114,7 @@ export function checkDirectoriesOf(
   return [...warnings];
 }
 
+/** Reports whether the service's new spec replaces a task that is running on this node. */
 function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
   if (service.spec.Mode.Replicated?.Replicas === 0) return false;
   const check = new DirtyCheck(service);
@@ -190,7 +194,10 @@ function changesOf(view: View, restored: readonly Service[]) {
   });
 }
 
-/** Returns the bind mount sources that the next tasks of pinned services need. */
+/**
+ * Returns the bind mount sources that the next tasks need, for services that a deploy has pinned to a node because of those mounts.
+ * `isCreated` means that the node would create a missing source as an empty directory, so that the task could start.
+ */
 function neededSources(view: View, restored: readonly Service[]) {
   return restored.flatMap((service) => {
     const { Labels, TaskTemplate } = service.spec;
@@ -200,7 +207,7 @@ function neededSources(view: View, restored: readonly Service[]) {
       const listed = directoryOfMount(directoriesIn(Labels), mount);
       if (listed === undefined || listed.method === 'none')
         return { path: cleanPath(Source), isCreated: false };
-      // the node creates a tracked directory, which is of use only to a task that can fill it
+      // The node creates a missing tracked directory. A task can fill a writable one, so only a read-only one is worth a warning.
       return ReadOnly ? { path: listed.path, isCreated: true } : [];
     });
     const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);

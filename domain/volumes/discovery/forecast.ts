@@ -26,6 +26,7 @@ export function forecastPlacement(
   const store = Store.copyOf(view);
   const apply = (changes: readonly Change[]): unknown =>
     store.apply({ index: store.index + 1, at: now, changes });
+  // Each service gets its new spec and loses its tasks, so that all of its replicas are placed afresh.
   const ids = specs.map((given) => {
     const { id = given.Name, specVersion = 0 } = store.serviceByName(given.Name) ?? {};
     apply(
@@ -44,6 +45,7 @@ export function forecastPlacement(
   for (const id of ids)
     apply(planService(store, id, { now, newId: () => `planned${++count}` }).changes);
   const tasks = (): readonly Task[] => ids.flatMap((id) => [...store.tasksOfService(id)]);
+  // The scheduler needs to know which nodes already have the volumes, so that is recorded from the nodes' volume lists first.
   apply(surveyed(store, surveyDue(store, tasks()), inventories, now));
   apply(new Scheduler(store).pass(store, { now }).changes);
   return tasks().flatMap((task) => {
@@ -57,6 +59,7 @@ export function forecastPlacement(
       Type === 'bind' ? Source : [],
     );
     const reason = task.status.err ?? [...volumes, ...binds].join(', ');
+    // Leave out a task without volumes and bind mounts, and one that has neither a node nor an error that explains why.
     if (volumes.length + binds.length === 0 || task.nodeId + (task.status.err ?? '') === '')
       return [];
     return {

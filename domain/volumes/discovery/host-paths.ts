@@ -24,7 +24,7 @@ import { isPerSlot } from '../../orchestration/volume-placement/interchangeable.
  *    A container writes before it is healthy, so the record is made while the task is `starting`, and is dropped if the start fails.
  * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
  * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
- * 4. A tracked directory has its home instead, which commands can move.
+ * 4. A path that the label `natswarm.directories` lists is not recorded here. It has a volume's record instead, which commands can move.
  * 5. It outlasts the replica, the mount and the service, so that a scale, a rollback and a new deploy find the files again.
  */
 
@@ -42,7 +42,8 @@ export interface PathUse {
 }
 
 /**
- * Reports whether the task is starting or running. A displaced task does not count, so that it cannot take back a path adopted elsewhere.
+ * Reports whether the task is starting or running. A task that is being evicted (`displaced`) does not count, so that it cannot take back
+ * a path that a user has assigned to another node.
  */
 const isStarted = ({ desired, displaced, status }: Task): boolean =>
   isWanted(desired) && !displaced && (status.state === 'starting' || status.state === 'running');
@@ -99,6 +100,10 @@ export function planHostPaths(
   );
 }
 
+/**
+ * Returns a service's updated records. The user's decision to give up a node's files (`isAbandoned`) ends when that node is active again.
+ * Only paths whose storage is `local` are recorded; `other` removes the record.
+ */
 function nextPaths(
   view: View,
   name: string,
@@ -149,6 +154,7 @@ function withUse(
       : one.slot === slot && overlaps(one.path, path);
   const remaining = records.filter((one) => !isSuperseded(one));
   if (storage !== 'local' || remaining.some(isSame)) return remaining;
+  // The record names a task that has not started yet, so that it can be dropped if the start fails. All managers must support that.
   const isOpen = awaitsStart(task) && levelOf(view.cluster()) >= firstStartLevel;
   const record = { slot, path, nodeId, hostname: hostOfNode(view, nodeId) };
   return [...remaining, isOpen ? { ...record, firstTask: id } : record];

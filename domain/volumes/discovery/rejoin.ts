@@ -33,6 +33,7 @@ function successorOf(view: View, home: Home, copy: VolumeCopy): Node | undefined
   if (node === undefined || other !== undefined) return undefined;
   if (old !== undefined && old.status.addr !== node.status.addr) return undefined;
   const known = copyOn(home, node.id);
+  // Rule 4. A copy that a search has merely `found` there may be the home's own data, unless a user has asked to delete it.
   const isLeftover = known && !isHome(known) && (known.state !== 'found' || known.isPruned);
   return isLeftover ? undefined : node;
 }

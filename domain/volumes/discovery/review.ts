@@ -23,6 +23,7 @@ export function reviewVolumes(
 ): readonly Notice[] {
   const homes = [...view.list('home')];
   const leftovers = new Leftovers(view);
+  // A volume is stranded if the node with its data is drained, paused, down or removed. `conditionOf` returns which, if any.
   const stranded = homes.flatMap((home) =>
     copiesIn(home, 'live').flatMap((copy) => {
       const condition = conditionOf(view.node(copy.nodeId));
@@ -35,6 +36,7 @@ export function reviewVolumes(
     const home = view.get('home', volume);
     const [copy] = copiesIn(home, 'live');
     if (home === undefined || copy === undefined)
+      // A volume that is being restored or imported is about to get its copy.
       return home?.transfer ? [] : jobWithoutVolume(job, volume);
     const condition = conditionOf(view.node(copy.nodeId));
     if (condition === undefined) return leftovers.ofJob(job, home);

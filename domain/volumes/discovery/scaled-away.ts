@@ -28,7 +28,7 @@ function isScaledAway(view: View, service: Service | undefined, slot: number): b
   return !hasTask && hasInterchangeableReplicas(view, service);
 }
 
-/** Unpins the slots that have data on a node which is being removed, and that are scaled away. */
+/** Returns the changes by which scaled-away replicas no longer wait for their volumes and bind mounts on a node that is being removed. */
 export function unpinScaledAway(view: View, nodeId: string): readonly Change[] {
   const volumes = [...view.list('home')].flatMap((home) => {
     const copy = isDirectory(home.id) ? undefined : copyOn(home, nodeId);

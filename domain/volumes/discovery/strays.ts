@@ -1,4 +1,7 @@
-/** Evaluates the search for strays: unrecorded copies of a volume whose home is unreachable. See `domain/orchestration/volume-placement/lost-homes.ts`. */
+/**
+ * Records strays: copies of a volume that are found on other nodes while its home, the copy that its tasks use, is unreachable.
+ * `domain/orchestration/volume-placement/lost-homes.ts` has the rules.
+ */
 import type { VolumeCopy } from '../../model/volume-home.ts';
 import { sameData } from '../../common/same-data.ts';
 import type { Change } from '../../store/changes.ts';
@@ -41,13 +44,15 @@ function strayOf(
   // `rejoin.ts` decides on a server that has joined again.
   const hasRejoined = (old: VolumeCopy): boolean =>
     old.state !== 'missing' && namesakesOf(view, old).some(({ id }) => id === copy.nodeId);
-  // Other data is of no interest while the home's node may return.
+  // A copy with the same data ID always counts. One with other data counts only if it has files and the home cannot return.
   const mayReplace = (old: VolumeCopy): boolean =>
     old.dataId === dataId || (isGone(view, old) && isEmpty === false);
   if (dataId === undefined || lost.some(hasRejoined) || !lost.some(mayReplace)) return undefined;
   const stray = { ...copy, dataId, confirmedAt: now };
+  // A mark on the disk says that the data was moved away from this copy. If the record knows of that move, the copy is just outdated.
   if (mark === undefined) return stray;
   if (!isUnknownMove(mark, lastMoveOf(home))) return { ...stray, state: 'replaced' };
-  // The mark of a home that returns may name this copy, whose adoption leads on to the newest one only while it has no record.
+  // The move is unknown, so the copy is recorded only if no home can return. The mark of a returning home may point to this copy, and
+  // adopting it follows the marks on to the newest copy only while it has no record.
   return lost.every((old) => isGone(view, old)) ? { ...stray, mark } : undefined;
 }

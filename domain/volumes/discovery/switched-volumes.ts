@@ -29,7 +29,10 @@ export const leftVolumeWarnings = (view: View, updated: Service): readonly strin
   ...switchedVolumeWarnings(view, updated),
 ];
 
-/** Warns of the kept anonymous volumes that the update mounts over. The new mount may have a home, and yet lack their data. */
+/**
+ * Warns of the kept anonymous volumes with files that the update hides under a new mount. It does so even if the new volume already
+ * exists, because that may still lack their data.
+ */
 export const coveredVolumeWarnings = (view: View, updated: Service): readonly string[] =>
   warningsOf(view, updated, (slot, next) =>
     anonymousHomesOf(view, slot)
@@ -41,7 +44,7 @@ export const coveredVolumeWarnings = (view: View, updated: Service): readonly st
       }),
   );
 
-/** Warns of the named volumes that the update replaces with a source that has no home. */
+/** Warns of the named volumes that the update replaces with a source of which no node is known to have data. */
 const switchedVolumeWarnings = (view: View, updated: Service): readonly string[] =>
   warningsOf(view, updated, (slot, next) => {
     const mounts = mountsOf(next);

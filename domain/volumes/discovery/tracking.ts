@@ -71,13 +71,17 @@ export const mayUseVolumes = (
   serviceLabels?.[volumeLabels.peers] !== undefined ||
   sidecarsOf(view, serviceName).length > 0;
 
-/** Adopts the volumes of running tasks, records completed backups, and stops the tasks that use a volume which a backup reads, or lack one. */
+/**
+ * Records the volumes of assigned tasks as homes on their nodes, and records finished backups. It also stops two kinds of tasks: those
+ * whose volume a backup with the method `stop` is reading, and global tasks that must restart to mount a `volumes_from` volume.
+ */
 export function planHomes(view: View, tasks: readonly Task[], now: number): readonly Change[] {
   const homes = new HomeDrafts(view);
   const stopped: Task[] = [];
   const assigned = tasks
     .filter(({ nodeId }) => nodeId !== '')
     .toSorted((a, b) => a.meta.createdAt - b.meta.createdAt);
+  // Only the newest task of each replica decides where that replica's volumes are.
   const newest = new Map(assigned.map((task) => [userNameOf(view, task), task]));
   for (const task of assigned) {
     const service = view.service(task.serviceId);
@@ -101,7 +105,10 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
   return [...homes.changes(), ...evictions(stopped)];
 }
 
-/** Records what has become of the tasks that were placed on a volume's new homes. One that is deleted may have started. */
+/**
+ * Updates `firstTasks` of a volume's new copies: the tasks that were placed there and may still start. The field is removed once a task
+ * has started, or was deleted and so may have started. An empty list means that none did, so the copy ties no replica to its node.
+ */
 function followFirstTasks(view: View, homes: HomeDrafts, name: string): void {
   for (const copy of copiesIn(homes.get(name), 'live')) {
     const home = homes.get(name);
@@ -147,6 +154,7 @@ function adopt(view: View, homes: HomeDrafts, task: Task): void {
   for (const name of added.slice(0, capacity)) {
     const claim = { name, user: slotNameOf(task), isPinned: false };
     homes.set({ id: name, anonymousOf, copies: [] });
+    // `bind` ties the replica to this node at once. `place` does so only if a container then starts there.
     if (hasSlotRun(view, task)) homes.bind(claim, task.nodeId, task.id);
     else homes.place(claim, task.nodeId, task.id);
   }
@@ -160,7 +168,8 @@ function confirm(view: View, homes: HomeDrafts, task: Task, now: number): void {
     if (hasUnnamedVolume(task, name)) continue;
     const home = homes.get(name);
     const copy = copyOn(home, task.nodeId);
-    // Tasks from before the volume was released prove nothing about the new copy.
+    // A copy is confirmed again for a service that was created after its last confirmation. Only tasks that should still run count,
+    // because those from before a `natswarm volume release` prove nothing about the new copy.
     if (
       home &&
       copy?.state === 'live' &&
@@ -233,7 +242,9 @@ export function surveyed(
       );
     }
     const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
+    // Nodes that did not respond may have the data. That no longer matters once a user has accepted an empty start (`isReleased`).
     const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
+    // A volume is shared if every node that has it mounts it from network storage or a plugin. It only becomes so if all have responded.
     const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
     homes.set({
       ...home,

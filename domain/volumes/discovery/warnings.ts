@@ -24,7 +24,7 @@ import { listed } from '../../common/words.ts';
 
 const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
   [spec.UpdateConfig?.Order, spec.RollbackConfig?.Order].includes('start-first') &&
-  // members always stop first
+  // The members of a replicated database (`natswarm.quorum`) are always updated with stop-first.
   !isMemberSpec(spec);
 
 /** Returns a warning that the order start-first is ignored, or else warnings about two writers on one volume. */
@@ -94,6 +94,7 @@ function splitWarnings(view: View, home: Home, live: readonly VolumeCopy[]): rea
   ];
 }
 
+/** Returns a reminder that files which the user has replaced with other data are still kept on a node. It names the latest set. */
 function replacedWarnings(view: View, home: Home): readonly string[] {
   const last = replacedSets(home).at(-1);
   if (last === undefined) return [];

@@ -13,7 +13,10 @@ export interface ImageNeed {
   readonly name: string;
   /** The exact images that the service is pinned to; empty if any image with the name will do. */
   readonly pins: readonly PinnedImage[];
-  /** Set if a service has pinned the image and has no running task. An image that runs although no node offers it is from a registry. */
+  /**
+   * Set if it is a problem when no node offers the image: a service has pinned it, and has no running task. If a task runs although no
+   * node offers its image, the image is from a registry and needs no backup.
+   */
   readonly isMissed: boolean;
 }
 

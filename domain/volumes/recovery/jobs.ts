@@ -48,7 +48,8 @@ import { excluded } from './volume-labels.ts';
 import { VolumeLabels } from './volume-settings.ts';
 
 /*
- * The backup jobs that recovery manages: one for each volume, or for each group of volumes that share a freeze. The rules:
+ * The backup jobs that `natswarm recovery enable` manages: one for each volume, or for each group of volumes that are backed up during
+ * one freeze, which is a pause of their containers. A `VolumeHome` is a volume's record, and its homes are the copies in use. The rules:
  *
  * 1. Every volume with data has a job, or a reason that the status shows (`exemptionOf`).
  * 2. A user's own scheduled job takes the place of the managed one.
@@ -56,6 +57,7 @@ import { VolumeLabels } from './volume-settings.ts';
  * 4. A job is changed in place, because its tasks are the record of its last results.
  */
 
+/** Reports whether the volume is excluded from backups: by its label while a service mounts it, and else by its record (rule 3). */
 export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
   const { use, settings } = labels.of(home.id);
   return use ? settings.method === excluded : home.isExcluded === true;
@@ -116,6 +118,7 @@ function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[]
       exemptionOf(view, home, labels) === undefined &&
       backupJobsOf(view, home.id).every((job) => isManagedJob(job) || !hasSchedule(job)),
   );
+  // Volumes can share a job only if they have the method `pause`, the same node and the same schedule.
   const alike = Map.groupBy(homes, (home) => {
     const { method = 'pause', schedule = '' } = labels.of(home.id).settings;
     const { state, nodeId, isLost } = homesOf(home)[0] ?? {};
@@ -130,6 +133,7 @@ function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[]
   );
 }
 
+/** Returns the spec of the managed job for a group of volumes, from their labels. The job keeps its name and its `ForceUpdate` count. */
 function specOf(
   view: View,
   { settings: defaults }: Recovery,
@@ -151,6 +155,7 @@ function specOf(
     .flatMap((name) => labels.of(name).settings.maxDowntime ?? [])
     .sort((a, b) => limitOf(b) - limitOf(a));
   const isPause = method === 'pause';
+  // A `pause` job may have several volumes, so each mount carries its own retention. Other jobs have one volume, and carry it themselves.
   const own = isPause
     ? {}
     : { keep: keepOf(volumes[0] ?? ''), service: command && use?.service.spec.Name };
@@ -178,12 +183,13 @@ const isRequested = ({ request }: Recovery, spec: ServiceSpec, executedAt = 0): 
 export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): readonly Change[] {
   const recovery = recoveryOf(view);
   if (recovery === undefined) return [];
+  // Jobs are taken out of this set as they are matched with their volumes. Those that remain are removed.
   const surplus = new Set([...view.list('service')].filter(isManagedJob));
   const removals = (): readonly Change[] =>
     [...surplus].map(({ id }) => ({ op: 'delete', kind: 'service', id }));
   // Recovery was disabled. Its jobs are removed, and the snapshots remain.
   if (recovery.enabledAt === undefined) return removals();
-  // a drill writes no backups, and an unfinished restore has volumes without their data
+  // A drill (a trial restore beside the real swarm) writes no backups, and an unfinished restore has volumes without their data.
   if (!isRecoveryOn(view)) return [];
   const handled = recovery.request ? [patchOf('recovery', recoveryId, { request: undefined })] : [];
   // the jobs keep their last valid secret, and the request ends so that its client sees the problem
@@ -203,6 +209,7 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
     const spec = specOf(view, recovery, volumes, labels, base);
     const isDue = isRequested(recovery, spec, job?.executedAt);
     if (job === undefined) {
+      // `runVersion` is the spec version of the last run: 1 starts the new job at once, and 0 leaves it to its schedule.
       const run = isDue ? { runVersion: 1, executedAt: ctx.now } : { runVersion: 0 };
       changes.push({
         op: 'put',

@@ -95,14 +95,19 @@ export function mapNodes(
   return new Map(servers.map((server) => [server, nodesOf(server)]));
 }
 
+/** Returns the placement constraints of all services' present and previous specs. */
 function constraintsIn(view: View): readonly Constraint[] {
   const specs = [...view.list('service')].flatMap(({ spec, previousSpec }) => [spec, previousSpec]);
   const texts = new Set(specs.flatMap((spec) => spec?.TaskTemplate.Placement?.Constraints ?? []));
-  // a platform cannot be made up
+  // Platform constraints are left out, because no label can make a server run the images of another platform.
   return parseConstraints([...texts]).filter(({ key }) => !/^node\.platform\./i.test(key));
 }
 
-/** Returns the labels with which a server meets every constraint that one of its nodes met, also in the next deploy of the same file. */
+/**
+ * Returns the labels with which a server meets every constraint that one of its nodes met, also in the next deploy of the same file.
+ * The server gets the nodes' own labels. A constraint that it would still fail, such as one on an old hostname, is "granted": it is
+ * listed in the label `natswarm.satisfies`, which makes it count as met.
+ */
 function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Labels {
   const [first] = nodes;
   if (first === undefined) return {};
@@ -119,6 +124,7 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
     .map(hostOf)
     .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())
     .map((value) => constraintText({ key: 'node.hostname', operator: '==', value }));
+  // This builds the node that the server would be with these grants, so that constraints can be tested against it.
   const standIn = (granted: readonly string[]): Node => ({
     id: '',
     meta: first.meta,
@@ -139,7 +145,7 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
     .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
     .filter((text) => text.includes('=='));
   const granted = new Set([...names, ...inherited]);
-  // each `==` that is granted may make a `!=` fail
+  // The `==` constraints come first, because granting one may make a `!=` constraint fail, which must then be granted too.
   for (const operator of ['==', '!='])
     for (const one of met)
       if (one.operator === operator && !one.matches(standIn([...granted])))

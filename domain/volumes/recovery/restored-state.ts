@@ -39,15 +39,16 @@ export function restoredState(view: View, restored: Restored): Objects {
   return {
     ...all,
     node: [],
+    // These are failed tasks whose containers and logs were kept on the lost nodes.
     evidence: [],
     service: services.map((service) => restoredService(view, service, restored)),
     task: services.flatMap((service) => retainedTasks(view, service)),
     home: lostVolumes(view).map((home) => lostHome(view, home, restore)),
-    // no backup has these files, and the restore reports that
+    // These tie replicas to the nodes with their bind-mounted files. No backup has those files, and the restore reports that.
     hostPaths: [],
-    // a rollback in a drill would bring back what the drill leaves out
+    // A drill is a trial restore that runs beside the real swarm. A rollback there would bring back what the drill leaves out.
     release: restore.isDrill ? [] : all.release.map(restoredRelease),
-    // their storage belongs to the real swarm, and a drill must not attach or delete it
+    // The storage of CSI volumes belongs to the real swarm, and a drill must not attach or delete it.
     volume: restore.isDrill ? [] : all.volume,
     secret: all.secret.map((one) =>
       one.spec.Name.toLowerCase() === secret
@@ -58,6 +59,7 @@ export function restoredState(view: View, restored: Restored): Objects {
   };
 }
 
+/** Returns the release, marked as cancelled if its deploy was requested or in progress at the time of the backup. */
 const restoredRelease = (release: Release): Release =>
   (release.work ?? release.request)
     ? compact({
@@ -107,6 +109,7 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
     spec: { ...spec, TaskTemplate },
     nextRunAt: undefined,
     moving: undefined,
+    // With `runVersion` 0, a scheduled job counts as not having run, and waits for its schedule.
     ...(dropsRun(view, service) && { runVersion: 0 }),
     ...interruptedJob(service, now),
   });

@@ -80,6 +80,7 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
     : 'its name changes with the task or node';
 }
 
+/** Returns the gap for a mount whose data is not backed up, with a remedy if there is one. Returns undefined for any other mount. */
 function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   const { Type, Source = '', ReadOnly } = mount;
   const { Labels } = service.spec;
@@ -94,6 +95,7 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   if (listed) return undefined;
   if (Source.includes(',') || !isTrackable(cleanPath(Source)))
     return { name, reason, remedy: 'give it a shorter path, without a comma' };
+  // The bind mount can be tracked. If a deploy has pinned the service for its mounts but set no label, a new deploy adds the label.
   const isPinned = pinningPaths(service).length > 0 && Labels[directoriesLabel] === undefined;
   const redeploy = isPinned && stackOf(Labels) ? 'deploy its stack again, or ' : '';
   const consent = awaitsConsent(view, directoryName(cleanPath(Source)))

@@ -17,7 +17,10 @@ import { conditionOf } from '../../orchestration/volume-placement/notices.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import type { VolumeLabels } from './volume-settings.ts';
 
-/* A verification is requested, gets a job on a node, and ends with a result. From the request on, backups remove no snapshots. */
+/*
+ * A verification tests a volume's backup by restoring it on a node (level `restore`), and may also run a check command on the files
+ * (level `check`). It is requested, gets a job, and ends with a result. From the request on, backups remove no snapshots.
+ */
 
 export const withVerification = (home: VolumeHome, fields: VolumeHome['verification']): Change =>
   putHome({ ...home, verification: compact({ ...home.verification, ...fields }) });
@@ -54,7 +57,7 @@ export function verificationEnded(
   return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];
 }
 
-/** Returns the ID of the node that runs the volume's current verification. */
+/** Returns the ID of the node that runs the volume's current verification. The job's only constraint names that node. */
 export function verifierOf(view: View, { verification }: VolumeHome): string | undefined {
   const job = view.service(verification?.request?.jobId ?? '');
   return job?.spec.TaskTemplate.Placement?.Constraints?.[0]?.slice('node.id=='.length);
@@ -123,7 +126,8 @@ export function nextVerification(
     if (backupAt === undefined || pattern === never || !scheduledJobOf(view, home.id)) return [];
     const { at: lastAt = 0, error } = home.verification?.last ?? {};
     if (error !== undefined && backupAt > lastAt) return { home, at: backupAt };
-    // Occurrences at which there was nothing to test are skipped, not caught up.
+    // The schedule counts from the latest of: the last test, the enabling of recovery, the volume's first record and a swarm restore.
+    // There was nothing to test at earlier occurrences, so they are not caught up.
     const since = Math.max(lastAt, enabledAt, home.meta.createdAt, restore?.finishedAt ?? 0);
     const at = nextRun({ pattern, timezone: 'UTC' }, since);
     return at === undefined ? [] : { home, at };
@@ -134,6 +138,6 @@ export function nextVerification(
 export const canRunVerification = (node: Node | undefined): boolean =>
   conditionOf(node) === undefined && node?.status.state === 'ready';
 
-/** Reports whether a copy fits on the disk and leaves a tenth of it or 1 GB free, whichever is less. */
+/** Reports whether a copy, with a margin of 5%, fits on the disk and leaves a tenth of it or 1 GB free, whichever is less. */
 export const hasFreeSpace = ({ free, size }: DiskSpace, bytes: number): boolean =>
   free - bytes * 1.05 >= Math.min(size / 10, 1e9);

@@ -47,6 +47,8 @@ export function verifiersOf(
   const runsImage = (node: Node): boolean => !own || architectureOf(node) === architectureOf(own);
   const suits = (node: Node): number => Number(!use || constraintsAllow(use.slot, node));
   const freeOn = ({ id }: Node): number => spaces.get(id)?.free ?? 0;
+  // A check runs the service's image, so it needs the home's architecture. Nodes on which the service itself may run are preferred,
+  // and then those with the most free space.
   const others = nodes
     .filter((node) => node !== own && (!check || runsImage(node)))
     .sort((a, b) => suits(b) - suits(a) || freeOn(b) - freeOn(a))

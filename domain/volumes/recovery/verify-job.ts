@@ -52,7 +52,7 @@ export function checkOf(
   return { command: checkCommandIn(command), timeoutMs, use };
 }
 
-/** Returns the volumes to restore. A check also needs the service's other volumes that were backed up in the same freeze. */
+/** Returns the volumes to restore. A check also needs the replica's other volumes that the same backup job saves together with it. */
 export function volumesToVerify(
   view: View,
   home: VolumeHome,
@@ -152,6 +152,7 @@ function containerFor(
         }),
       ),
   );
+  // Of the other mounts, read-only binds and tmpfs stay, writable binds are dropped, and volumes become empty anonymous ones.
   const others = mountsOf(service).flatMap((mount): Mount | readonly Mount[] => {
     const { Type, Target = '', ReadOnly } = mount;
     if (

@@ -64,6 +64,7 @@ export function readVolumeLabels(
     }
   }
   const { method = 'pause', command, ...others } = settings;
+  // A dump method needs a command, and a command needs a dump method. If only one of them is set, both are ignored.
   if (method === excluded || method.startsWith('dump') === (command !== undefined))
     return { settings, problems };
   const { method: ofMethod, command: ofCommand } = volumeBackupLabels;

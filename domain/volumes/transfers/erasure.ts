@@ -23,8 +23,9 @@ import { withReports, type Reports } from '../../orchestration/volume-placement/
 import { isIrreversible } from './transfer.ts';
 
 /**
- * Decides whether a pruned copy of a volume may be erased now (rule 2 of `domain/orchestration/volume-placement/lifecycle.ts`). That usually needs proof that the
- * volume's homes, the copies that its tasks use, still have the data.
+ * Decides whether a volume's leftover copy that a user wants deleted (`isPruned`) may be erased now. That needs proof that the volume's
+ * homes, the copies that its tasks use, still have the data, unless the user has given up the whole volume (`proof` is `none`). The
+ * permission is then logged as `erasingAt`. See rule 2 of `domain/orchestration/volume-placement/lifecycle.ts`.
  */
 
 /** Returns why the state shows that the homes cannot replace a leftover copy, or undefined if it shows no such reason. */
@@ -34,6 +35,7 @@ export function homeAbsence(view: View, home: Home): string | undefined {
   const down = homes.find(({ nodeId }) => isDown(view.node(nodeId)));
   if (homes.length === 0) return `volume ${home.id} has no available home`;
   if (missing) return `volume ${home.id} is missing on node ${hostOfCopy(view, missing)}`;
+  // A `mark` on a home's disk says that its data has since been moved to another node.
   const outdated = homes.find(({ mark }) => mark);
   if (outdated) return `volume ${home.id} is outdated on node ${hostOfCopy(view, outdated)}`;
   return down && `volume ${home.id} has no available home: node ${hostOfCopy(view, down)} is down`;
@@ -46,6 +48,7 @@ export const awaitsSource = (view: View, home: Home, copy: VolumeCopy): boolean 
   copy.erasingAt === undefined &&
   homeAbsence(view, home) !== undefined;
 
+/** Returns the pruned copies to decide on now. There are none while a transfer exchanges the volume's files. */
 export const dueErasures = (view: View, home: Home): readonly VolumeCopy[] =>
   home.transfer && isIrreversible(view, home.transfer)
     ? []
@@ -60,8 +63,8 @@ export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly 
 }
 
 /**
- * Decides on an erasure from the witnesses' reports. The result is the copy if its node may erase it now. The mark in the log is not enough
- * for that, because the home may have been lost since it was set.
+ * Decides on an erasure from the reports on `witnessesOf`. The result is the copy if its node may erase it now. An earlier `erasingAt` is
+ * not enough for that, because the home may have been lost since it was set.
  * @param queried the volume's record at the time when the reports were requested
  */
 export function judgeErasure(
@@ -83,7 +86,7 @@ export function judgeErasure(
   const witnesses = witnessesOf(view, home, copy).map(reportOf);
   const objection = copy.proof === 'none' ? undefined : objectionTo(view, home, copy, reportOf);
   if (objection !== undefined) return decided(erasureWithdrawn(home, copy, objection));
-  // no response means unknown
+  // A node has not responded, so the decision is postponed.
   if (witnesses.includes(undefined)) return decided(home);
   if (copy.erasingAt !== undefined) return decided(home, copy);
   return decided(erasing(home, copy, now), { ...copy, erasingAt: now });
@@ -105,6 +108,7 @@ function objectionTo(
   const missing = where(({ size }) => size === 'missing');
   if (missing) return `volume ${home.id} is missing ${missing}`;
   const own = reportOf(copy);
+  // The remaining checks protect a copy with content from being erased in favour of a home that has none.
   if (own?.isEmpty !== false) return undefined;
   const name = volumeOfCopy(home, copy);
   const host = hostOfCopy(view, copy);

@@ -8,7 +8,10 @@ import type { View } from '../../store/view.ts';
 import type { Claimant } from '../../orchestration/volume-placement/claims.ts';
 import { bindObstacle, pinningPaths, repinned } from './pins.ts';
 
-/** Explains why the users of a volume, taken together, could not start on the node. */
+/**
+ * Returns why the replicas that use a volume could not all start on the node, or undefined if they could.
+ * @param movesPins whether their `node.id==` constraints will be changed to this node, as when a tracked directory moves
+ */
 export function fitObstacle(
   view: View,
   users: readonly Claimant[],
@@ -26,10 +29,12 @@ export function fitObstacle(
     if (service.dispatch !== undefined) continue;
     const task = placeholderTask(service, slot, now);
     const refusal = explainRefusal(filtersOf(task, view), host);
+    // If the service is still pinned to another node because of bind mounts, those are a clearer reason than the failed constraint.
     const paths = repinned(view, service, nodeId) === service ? [] : pinningPaths(service);
     if (paths.length > 0) return bindObstacle(service, paths);
     if (refusal !== undefined)
       return `${service.spec.Name} could not run on node ${hostOfNode(view, nodeId)}: ${refusal}`;
+    // The next replicas must fit beside this one.
     nodes.add(host, loadOf(task));
   }
   return undefined;

@@ -32,7 +32,7 @@ export const markingOf = (view: View, home: Home, from: string, to: string): Mar
 export const unmarkedWarning = (view: View, { nodeId, volume }: MarkChange, why: string): string =>
   `the old copy of volume ${volume} on node ${hostOfNode(view, nodeId)} is not marked as moved yet (${why}). If you restored an earlier backup of the swarm's state, its services would start on that copy: take a new backup with "natswarm backup FILE"`;
 
-/** Returns the home that continues a moved copy's data. The homes of a split volume have different IDs. */
+/** Returns the home (a copy in use) that continues a moved copy's data. If there are several, it is the one with the same data ID. */
 function successorOf(home: Home, copy: VolumeCopy): VolumeCopy | undefined {
   const homes = homesOf(home);
   return homes.length === 1 ? homes[0] : homes.find(({ dataId }) => dataId === copy.dataId);
@@ -51,6 +51,7 @@ export function dueMarkChanges(view: View, home: Home, reportOf: Reports): reado
   if (home.transfer || movedAt === undefined || isRecordStale) return [];
   return home.copies.flatMap((copy): MarkChange | [] => {
     const { mark, dataId } = reportOf(copy) ?? {};
+    // Skip a copy whose node reports no data, a spare (which has its own `volume` name), and a copy that is about to be deleted.
     if (dataId === undefined || copy.volume || copy.isPruned) return [];
     const { nodeId } = copy;
     if (isHome(copy)) return mark ? { ask: 'unmark', nodeId, volume, movedAt } : [];

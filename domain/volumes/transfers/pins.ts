@@ -79,6 +79,7 @@ export const pinsRenamed = (
 const pinsTo = (constraint: string, nodeId: string): boolean =>
   parseConstraints([constraint]).some((one) => constraintText(one) === `node.id==${nodeId}`);
 
+/** Returns the changes that store a repinned service. A job dispatched from a template has `dispatch`; a one-off job has `jobDigest`. */
 function changesTo(view: View, service: Service, next: Service, now: number): readonly Change[] {
   if (next === service) return [];
   if (service.dispatch) return repinnedJob(view, service, next.spec);

@@ -38,9 +38,11 @@ import { pinsFollowing } from './pins.ts';
 
 /**
  * Advances transfers: moves, imports, restores and adoptions of a spare. A spare is a second Docker volume that receives the data and is
- * then exchanged with the target volume. Each step is recorded before the next begins, so any leader can continue.
+ * then exchanged with the target volume. The steps are `inspect`, `prepare`, `copy`, `stop` (the volume's tasks), `finish` and, for a move
+ * with a spare, `activate`. The last one makes the exchange. Each step is recorded before the next begins, so any leader can continue.
  */
 
+/** The record of a volume that is being transferred. The record lists its copies; a copy that tasks use is called a home. */
 export type Transferred = VolumeHome & { readonly transfer: VolumeTransfer };
 
 /** What a node reports about one volume's step. */
@@ -94,7 +96,10 @@ export function transferObstacle(view: View, home: Transferred): string | undefi
   return hasLeft ? `the tasks of volume ${home.id} have changed their node` : undefined;
 }
 
-/** Explains why a move of these volumes may not stop the members of a replicated database that use them. */
+/**
+ * Returns why a move of these volumes may not stop the members of a replicated database that use them, or undefined if it may.
+ * @param isLastCheck whether the stop would follow at once, so that the members' due reports must have arrived
+ */
 export function memberObstacle(
   view: View,
   homes: readonly Home[],
@@ -189,6 +194,7 @@ export function advanceTransfer(
     const reason = source.kind === 'move' ? moveObstacle(view, homes, to, now) : undefined;
     if (reason !== undefined) return postponeStop(view, homes, reason, now);
     const users = homes.flatMap((home) => usersOf(view, home));
+    // The step lasts until the tasks have ended. A task on a node that is down cannot report that, so telling it to stop is enough.
     if (users.some(({ desired, nodeId }) => isWanted(desired) || !isDown(view.node(nodeId))))
       return evictions(users);
   } else if (!homes.every((home) => reports.get(home.id)?.isDone))
@@ -272,7 +278,8 @@ function afterStep(
   if (step === 'copy') return firstPassDone(after, transfer);
   // The source gets its mark in the next step, so the record must know of the move first.
   if (next === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
-  // without a spare, the target's own volume receives the data
+  // A transfer that an earlier version began has no spare, so the target's own volume receives the data. If that was empty and is no
+  // home, it is recorded as a `partial` copy.
   const own = copyOn(home, to);
   const isOurs =
     step === 'prepare' && transfer.spare === undefined && isEmpty && !(own && isHome(own));
