@@ -20,9 +20,9 @@ export const singleRestarts = {
 } as const;
 
 /**
- * natswarm's trees. Intensities multiply through levels, so the inner ones are small. The outermost is larger than its backoff
- * allows (eight restarts a minute at the cap), so that a lasting external problem, such as a full disk, leads to more
- * attempts and ends neither the API nor the pass-through to the engine.
+ * natswarm's supervision trees. `intensity` is the number of restarts per `periodMs` above which a supervisor gives up. These limits
+ * multiply through the levels, so the inner ones are small. The daemon's limit is higher than its backoff can reach (eight restarts a
+ * minute at the longest delay). So a lasting problem, such as a full disk, stops neither the API nor the pass-through to the engine.
  */
 export const trees = {
   /** The parts of a node in a swarm. The manager ends last, because the others use its nats-server. */

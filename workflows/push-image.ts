@@ -4,6 +4,7 @@ import { counted } from '../domain/common/words.ts';
 import { HttpError } from '../lib/http-error.ts';
 import { followPush, type NodePush as Push } from '../sdk/image-push.ts';
 
+/** Runs `natswarm image push`: has the swarm copy an image to its nodes, or to those in `to`, and prints each node's progress. */
 export async function pushToNodes(
   Image: string,
   { host, to }: { readonly host?: string; readonly to?: readonly string[] },
@@ -13,6 +14,7 @@ export async function pushToNodes(
     if (lastLines.get(key) !== line) process.stderr.write(`${line}\n`);
     lastLines.set(key, line);
   };
+  // A connection or server error is retried. Its message belongs to no node, so it has the key ''.
   const isOutage = (error: unknown): boolean => {
     if (error instanceof HttpError && error.status < 500) return false;
     report('', `waiting: ${userMessage(error)}`);

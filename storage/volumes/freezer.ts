@@ -13,7 +13,10 @@ import { containersUsing, mountsOfStore } from './stores.ts';
 /** How long a freeze waits for containers to become healthy, ms. */
 const startLimitMs = 300_000;
 
-/** Freezes the containers that write to volumes. A node has one freeze at a time, so that none is slowed down by another. */
+/**
+ * Freezes (`docker pause`) the containers that write to volumes. A node has one freeze at a time, so that none is slowed down by another.
+ * A separate watchdog process pauses and unpauses them, so that they resume even if the daemon is killed.
+ */
 export class Freezer {
   readonly #engine: EngineClient;
   readonly #frozen: StoredList<{ readonly id: string }>;
@@ -47,6 +50,7 @@ export class Freezer {
       this.#frozen.write(ids.map((id) => ({ id })));
       const child = startWatchdog(this.#engine, limitMs, ids);
       const frozenWork = async (own: AbortSignal): Promise<T> => {
+        // The watchdog writes to its stdout once all containers are paused.
         await within(own, Promise.race([once(child.stdout, 'data'), child.ended]));
         const since = Date.now();
         const result = await work(own);
@@ -56,6 +60,7 @@ export class Freezer {
       const [outcome] = await Promise.allSettled([
         withPrograms(scope, frozenWork, { ms: limitMs || undefined, why }),
       ]);
+      // Closing its stdin tells the watchdog to unpause the containers. If a signal has killed it, they are unpaused from here.
       child.stdin.end();
       const exit = await child.ended;
       if (exit.signal === null) this.#frozen.write([]);
@@ -101,6 +106,7 @@ export class Freezer {
     for (const id of new Set([...frozen, ...writers])) {
       const { Name = `/${id}`, State } =
         (await inspectContainer(this.#engine, id).catch(ifAbsent)) ?? {};
+      // A container may have written if it is gone, if it runs unpaused, or if it has started or exited since the freeze began.
       const changedAt = State && Date.parse(State.Running ? State.StartedAt : State.FinishedAt);
       if (State === undefined || (State.Running && !State.Paused) || Number(changedAt) >= since)
         throw new Error(`container ${Name.slice(1)} ran during the freeze`);

@@ -15,7 +15,8 @@ const isZfsSnapshot = (point: string): boolean => point.includes('/.zfs/snapshot
 /**
  * Examines the file systems that are mounted inside a volume or directory, because its snapshot omits them. Rejects if a local disk
  * has files that the label neither tracks nor excludes, and resolves with a warning about any other unlisted mount.
- * @param dir where the files of the record `name` are on this node
+ * @param dir the directory on this node that holds the files of the volume or bind mount `name`
+ * @param listedInside the paths below `dir` that the service's directories label lists. If absent, every omitted mount only warns.
  */
 export async function checkInnerMounts(
   name: string,

@@ -19,6 +19,10 @@ const path = v.pipe(
   v.string(),
   v.check((text) => !text.split('/').includes('..')),
 );
+/**
+ * The archive's directory `from` belongs at the volume's directory `into`; '' is the root. `top` is the volume's directory that has all of
+ * the archive's files. `owners` has the `uid:gid:mode` of each directory down to `top`, because the archive may lack them.
+ */
 const layoutSchema = v.object({ from: path, into: path, top: path, owners: v.array(v.string()) });
 export type Layout = v.InferOutput<typeof layoutSchema>;
 
@@ -73,6 +77,7 @@ export async function arrange(
     await setOwner(await joinWithoutLinks(dir, one), owners[i]);
 }
 
+/** Calls `take` for each regular file below `cwd`, without entering other file systems. */
 export async function eachFile(
   cwd: string,
   scope: AbortSignal,
@@ -97,6 +102,7 @@ export async function readListing(
   matcher: ArchiveMatcher,
 ): Promise<void> {
   for await (const line of createInterface({ input: stdout })) {
+    // A line of tar's verbose listing looks like `-rw-r--r-- 0/0 123 2024-01-31 12:00:00 name`. Its first character is the type.
     const [, type, size, day, time, name] =
       /^(\S)\S{9,} +\S+ +([\d,]+) (\S+) ([\d:]+)(?![\d:])\S* +((?! ).+| )$/.exec(line) ?? [];
     if (name === undefined || type === 'd') continue;

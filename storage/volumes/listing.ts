@@ -3,9 +3,12 @@ import { pipeline } from 'node:stream/promises';
 
 /* Reads and writes the file lists of `stage-scripts.ts`. Texts are Latin-1, because a file name need not be valid UTF-8. */
 
+/** One parsed record of a list. A record is `VERSION \t DETAIL \t PATH`, and ends with a NUL byte in the file. */
 export interface Entry {
   readonly record: string;
+  /** One state of one inode: its type, mode, user, group, modification time, size, device, number and change time, separated by spaces. */
   readonly version: string;
+  /** The disk space in KiB in a listing of the volume. In a list of copies, it is the path of the copy. */
   readonly detail: string;
   readonly path: string;
   /** A regular file. */

@@ -96,6 +96,7 @@ export class LocalVolumes implements VolumeStorage {
     this.sender = new VolumeSender(peers.memberOf);
   }
 
+  /** Lists the named volumes as `[name, isShared, device?, server address?]`. Anonymous volumes, named by 64 hex digits, are omitted. */
   async list(): ReturnType<VolumeStorage['list']> {
     await this.#spares.recover();
     return (await listVolumes(this.#engine))
@@ -138,6 +139,10 @@ export class LocalVolumes implements VolumeStorage {
     return this.#paths.classify(path);
   }
 
+  /**
+   * Lets the target node of a move pull a volume, and resolves with the port to pull from. The final pass waits until no container uses
+   * the volume. The data ID names the volume's contents, so it shows whether the volume was recreated between two passes.
+   */
   async offer(offer: VolumeOffer): Promise<number> {
     if (this.port === undefined)
       throw volumeRefusal('the source does not listen for other nodes (--image-port)');
@@ -147,12 +152,15 @@ export class LocalVolumes implements VolumeStorage {
     if ((offer.dataId ?? dataId) !== dataId)
       throw volumeRefusal(`volume ${offer.volume} was deleted and created again during the move`);
     const mark = await readMark(volume);
+    // A mark says that the data has moved to another node. If that move is later than any that the leader knows, this copy is outdated.
     if (isUnknownMove(mark, offer.movedAt)) throw volumeRefusal(outdatedText(offer.volume, mark));
+    // Notes are small values stored beside a volume. This one allows a later check of whether the files changed after the final pass.
     if (offer.isFinal) await writeNote(volume, 'sent', `${Date.now()}`);
     this.sender.offer({ ...offer, ...compact({ dataId }) }, directoryOf(offer.volume, volume));
     return this.port;
   }
 
+  /** Records on this node's disk that the volume's data has moved to another node. */
   async mark(name: string, mark: MoveMark): Promise<void> {
     if (!(await writeMark(await plainVolume(this.#engine, name), mark)))
       throw volumeRefusal(`volume ${name} has other data now`);
@@ -171,6 +179,7 @@ export class LocalVolumes implements VolumeStorage {
     return listedSnapshots(await new Repository(settings, volume).open(scope));
   }
 
+  /** Opens the tar stream of a volume's import or export. `snapshot` is an export that tolerates running containers. */
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
     if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#forever);
     if (use !== 'import') {
@@ -184,6 +193,7 @@ export class LocalVolumes implements VolumeStorage {
     return stream;
   }
 
+  /** Runs one step of a transfer. `name` is the spare if the job has a `target`, and otherwise the volume itself. */
   async run(name: string, job: VolumeJob, run: JobRun): Promise<JobResult> {
     const { scope } = run;
     const to: Destination = job.target
@@ -247,6 +257,7 @@ export class LocalVolumes implements VolumeStorage {
     };
   }
 
+  /** Checks that this node can receive the data without overwriting any by accident, and creates an empty spare. */
   async #prepare(to: Destination, job: JobOf<'prepare'>, scope: AbortSignal): Promise<JobResult> {
     const engine = this.#engine;
     await requireSpace(join(await engineRootDir(engine, scope), 'volumes'), job.bytes);
@@ -260,6 +271,7 @@ export class LocalVolumes implements VolumeStorage {
       throw volumeRefusal(occupiedTargetText(to.volume, { ...summary, hostname }, source));
     }
     // A file system that is mounted inside the target would move into the spare, and be erased with it.
+    // Only the host directory of a bind mount has `Notes`; a Docker volume does not.
     const [mounted] = target?.Notes ? await mountsBelow(target.Mountpoint) : [];
     if (mounted) throw volumeRefusal(`${mounted} is another file system: unmount it first`);
     if (job.isMove) await untilUnused(engine, to.volume, 0, scope);
@@ -270,6 +282,7 @@ export class LocalVolumes implements VolumeStorage {
     return { isEmpty };
   }
 
+  /** Copies the volume from the source node into the spare, in one rsync pass. */
   async #pull(to: Destination, job: JobOf<'pull'>, run: JobRun): Promise<JobResult> {
     const isUnnamed = to.transferId === unnamed;
     // an earlier version of this node may have begun the move
@@ -277,6 +290,7 @@ export class LocalVolumes implements VolumeStorage {
       ? this.#spares.create(to.spare, to.volume, {})
       : this.#spares.get(to.spare, to.volume));
     await untilUnused(this.#engine, to.spare, 0, run.scope);
+    // After a restart, a power failure may have damaged the files of earlier passes, so rsync must compare their contents.
     const isSuspect = !this.#intact.has(to.spare);
     const pull = { ...job, ...run, volume: to.volume, dir: spare.Mountpoint, isSuspect };
     const dataId = await pullVolume(this.#peers, pull);
@@ -286,6 +300,7 @@ export class LocalVolumes implements VolumeStorage {
     return isUnnamed ? this.#activate(to, run.scope) : {};
   }
 
+  /** Empties the spare, lets `fill` write an import or a restore into it, and flushes it to the disk. */
   async #stage(
     to: Destination,
     scope: AbortSignal,
@@ -305,6 +320,7 @@ export class LocalVolumes implements VolumeStorage {
     }
   }
 
+  /** Exchanges the spare's files with the volume's, which puts the incoming data into use. */
   async #activate(to: Destination, scope: AbortSignal): Promise<JobResult> {
     const result = await this.#spares.exchange(to.spare, to.volume, to.transferId, scope);
     for (const name of [to.volume, to.spare]) this.#sizes.forget(name);

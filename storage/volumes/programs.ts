@@ -59,6 +59,7 @@ export const exitCodeIn = (error: unknown): unknown => causeOf(error)?.code;
 /** Reports whether the kernel has killed the program for lack of memory. That proves nothing about the data that it was reading. */
 export const isOutOfMemory = (error: unknown): boolean => causeOf(error)?.isOutOfMemory === true;
 
+/** A timeout, and the error or message with which the work then fails. */
 export interface Limit {
   readonly ms?: number | undefined;
   readonly why?: string | Error | undefined;

@@ -10,11 +10,12 @@ export const fatalOpenError = /bucket does not exist|retrying after ([6-9]|\d\d)
 
 /**
  * Matches the errors of storage that is full or forbids writes, where retries do not help. SeaweedFS calls its quota an internal error,
- * which restic's S3 client reports only after ten attempts. Other errors may pass. An HTTP status is no part of a duration, an address or a
- * name, nor a size.
+ * which restic's S3 client reports only after ten attempts. Other errors may be temporary. The numbers 403 and 507 match only as an HTTP
+ * status: not as part of a duration, an address or a name, nor as a number of bytes.
  */
 export const unwritable =
   /Save\(.*(?:read-only|no space left|quota|cap exceeded|insufficient storage|storage.*full|free drive threshold|an internal error|access ?denied|[ (](?:403|507)(?![^\s:,)]| bytes)).*\n/i;
+/** Matches the HTTP status 403 in an error message. */
 export const forbidden = /[ (]403(?![^\s:,)]| bytes)/;
 
 export interface ListedSnapshot {
@@ -70,6 +71,7 @@ export async function summaryOf(
       };
       summary = { id, files };
     }
+    // restic repeats its status even while it is stalled, so only changed counters count as progress.
     const next = line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? amount;
     if (next !== amount) onProgress();
     amount = next;

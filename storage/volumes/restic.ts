@@ -47,6 +47,7 @@ import {
   touchingFiles,
 } from './sandbox.ts';
 
+/** All snapshots have the same hostname, whichever node has made them. */
 const host = '--host=natswarm';
 const silent = 'the backup repository does not respond';
 /** The timeout for opening, creating and unlocking a repository, in case its server does not respond at all. */
@@ -91,7 +92,9 @@ const creations = new Map<string, Promise<unknown>>();
 
 /** The restic repository of one volume. Call `open` before any other method. */
 export class Repository {
+  /** The environments to try, the current one first. The others open a repository that has an earlier password or name. */
   readonly #readings: ResticSettings['readings'];
+  /** The PEM certificates of a private CA, or ''. */
   readonly #roots: string;
   readonly #remote: RemoteRestic | undefined;
   #env: Labels;
@@ -152,6 +155,7 @@ export class Repository {
       this.#location,
       Promise.allSettled([creation]).then(() => creations.delete(this.#location)),
     );
+    // If restic says that the repository already exists, the error of opening it, such as a wrong password, is the one that helps.
     await creation.catch((error: unknown) => {
       const text = errorText(error);
       if (!text.includes('already contains keys')) throw text.includes('already') ? failure : error;
@@ -269,8 +273,8 @@ export class Repository {
   }
 
   /**
-   * Marks a snapshot as a complete backup, and adds the tags `more`. Resolves with all snapshots.
-   * @param own the snapshot's tags that name its run and its data
+   * Marks a snapshot as a complete backup, and adds `extraTags` to it. Resolves with all snapshots.
+   * @param identityTags the snapshot's tags that name its run and its data
    */
   commit(
     id: string,
@@ -284,13 +288,14 @@ export class Repository {
     return withPrograms(
       scope,
       async (limited) => {
-        // its exit code proves nothing: an append-only server keeps the tagged copy although it refuses to delete the original
+        // The exit code of `restic tag` proves nothing: an append-only server keeps the tagged copy but refuses to delete the original.
         await this.#run(
           ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
           limited,
         ).catch(() => undefined);
         const tagged = await this.#snapshots(limited);
         if (counts(tagged)) return tagged;
+        // Tagging has failed, so a receipt is stored instead: an almost empty snapshot whose tags declare the snapshot `id` complete.
         const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
         await this.save({ tags, source: placeholder }, limited);
         const stored = await this.#snapshots(limited);
@@ -342,6 +347,10 @@ export class Repository {
     });
   }
 
+  /**
+   * Restores a snapshot's files into the directory `cwd`.
+   * @param hasProtectedAttributes grants `CAP_SYS_ADMIN`, which restic needs to set extended attributes such as `trusted.*`
+   */
   async restore(
     id: string,
     cwd: string,

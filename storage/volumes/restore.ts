@@ -38,6 +38,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   const { job, volume, spare, scope } = restore;
   const repository = new Repository(job.settings, job.source);
   const stored = await repository.open(scope);
+  // The first pass of a failed backup is restored only if the user names it with `--snapshot`.
   const snapshots = job.snapshot ? listedSnapshots(stored) : completeSnapshots(stored);
   const snapshot = chooseSnapshot(
     snapshots,
@@ -45,6 +46,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
     job.snapshot,
     job.dataId,
   );
+  // `dump` is a command's output, stored as one file. `dump-tar` is a command's tar archive of the volume. Other methods store the files.
   const method = tagOf(snapshot, 'method');
   if (method === 'dump' && volume === job.source)
     throw new Error(
@@ -56,6 +58,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
   else await restoreFiles(repository, snapshot, restore);
   const isFile = hasTag(snapshot, snapshotTags.singleFile);
+  // The backup of a single bind-mounted file is marked as such for the exchange. A directory gets its recorded owner and mode.
   await (isFile
     ? writeNote(spare, 'file', 'true')
     : setOwner(spare.Mountpoint, tagOf(snapshot, 'root')));
@@ -64,7 +67,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
       warning:
         'the snapshot is the first pass of a failed backup, so its files may be inconsistent with each other. Check the data',
     };
-  // the file of a dump is not the data that it was made of
+  // The restored files take over the data ID (`history`) of the backed-up volume. A dump does not, because it is not the volume's data.
   if (method !== 'dump' && isDataId(snapshot.history))
     await writeNote(spare, 'id', snapshot.history);
   return result;

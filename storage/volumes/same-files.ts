@@ -29,7 +29,8 @@ export async function requireSameFiles(
         if (await writesElsewhere(pid, mount.Source, mount.Destination, startedAt))
           replaced.push(mount);
     if (!mountsOfStore(container, Name).some((one) => replaced.includes(one))) continue;
-    // a restart loses the writes to all of them, and `docker cp` would mount the node's files again
+    // The advice covers all replaced mounts, because a restart loses the writes to each. It uses tar, because `docker cp` would
+    // mount and copy the node's files instead.
     const name = container.Names[0]?.slice(1) ?? container.Id;
     const save = `docker exec ${shellWord(name)} tar -c ${shellWords(replaced.map(({ Destination }) => Destination))} >saved.tar`;
     throw new Error(
@@ -62,7 +63,7 @@ async function writesElsewhere(
 ): Promise<boolean> {
   const [outside, mounts] = await Promise.all([statOf(source), mountsOfProcess(pid)]);
   const points = mounts.map(({ point }) => point);
-  // a process that has changed its root shows only the mounts below that
+  // Docker mounts /etc/hostname in every container. A process without it has changed its root, so its mounts cannot be judged.
   if (outside === undefined || !points.includes('/etc/hostname')) return false;
   // the destination may lead through links, so any mount point counts
   const inside = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
@@ -70,6 +71,7 @@ async function writesElsewhere(
   if (outside.isDirectory()) return true;
   // editors replace a file. That loses nothing unless the container has written to the old one
   const name = destination.slice(destination.lastIndexOf('/'));
+  // The old file counts as written if it was modified after the container's start, or after the new file's creation if that is earlier.
   const since = Math.min(startedAt, outside.birthtimeMs || outside.mtimeMs);
   const written = points.find(
     (point, i) => point.endsWith(name) && inside[i]?.isFile() && inside[i].mtimeMs > since,

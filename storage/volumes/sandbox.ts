@@ -96,6 +96,7 @@ shift
 mount -o remount,ro /sys
 exec unshare --root=/sys --wd=${volumePath} "$@"`;
 
+/** Bind-mounts the working directory onto itself without its submounts, which hides them. */
 const hideScript = 'mount --no-canonicalize --bind . "$PWD"; cd "$PWD"; exec "$@"';
 
 /**
@@ -103,7 +104,9 @@ const hideScript = 'mount --no-canonicalize --bind . "$PWD"; cd "$PWD"; exec "$@
  * is too large for it counts as having such attributes.
  */
 const attributeSearchS = 1;
+/** Runs the command with only the capabilities in the shell variable `kept`. */
 const dropScript = 'exec setpriv --no-new-privs --inh-caps=-all --bounding-set="$kept" -- "$@"';
+/** Adds `sys_admin` to `kept` if tar lists a protected attribute (a line that starts with `x:`), or cannot finish its search. */
 const searchScript = String.raw`
 if { timeout ${attributeSearchS} tar -cvvvf /dev/null --one-file-system --xattrs --xattrs-include='trusted.*' --xattrs-include='security.*' \
   --xattrs-exclude=security.capability . || [ $? = 1 ] || echo '  x: unknown'; } 2>/dev/null | grep -q '^  x: '; then kept=$kept,+sys_admin; fi`;

@@ -9,10 +9,11 @@ import { pause, systemClock } from '../../lib/clock.ts';
 import { spaceOf } from '../disk-space.ts';
 import { outputOf, withPrograms } from './programs.ts';
 
-/* Temporary files of one backup or restore. They lie beside the volume's notes, where copies can be reflinks. */
+/* Temporary files of one backup or restore. They lie beside the volume, so that copies of its files can be reflinks. */
 
 const watchMs = 250;
 
+/** Reports whether the disk can take these bytes and files, and still keep its reserve of free space and 5% of its inodes. */
 export async function hasScratchSpace(dir: string, bytes: number, files = 0): Promise<boolean> {
   const space = await spaceOf(dir);
   // btrfs counts no inodes

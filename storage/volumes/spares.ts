@@ -30,7 +30,15 @@ import { diskUsage, flushDisk, outputOf } from './programs.ts';
 import { restoringFiles } from './sandbox.ts';
 import { createStore, findStore, listStores } from './stores.ts';
 
-/** The volume that a spare belongs to, and the labels with which the exchange creates that if necessary. */
+/*
+ * An exchange keeps its state in notes, which are small values stored beside a volume:
+ * - `intent`, on the spare: the plan of an exchange that has begun.
+ * - `transfer`, on the target: the ID of the last transfer that has displaced its files.
+ * - `id`: the data ID, which names the contents and therefore moves with the files.
+ * - `sent`: when the files were sent to another node in a move.
+ * - `file`, on the spare: it holds a single bind-mounted file instead of a directory.
+ */
+/** A spare's labels: the name of its target volume, and the labels with which the exchange creates that volume if it is missing. */
 const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
 
 /** The plan of an exchange. It is written to the spare before the first change, so that an interrupted exchange can be completed. */
@@ -121,6 +129,7 @@ export class Spares {
     return target !== undefined && (await readNote(target, 'transfer')) === transferId;
   }
 
+  /** Runs all checks that may refuse the exchange, and then commits to it by writing the intent note. */
   async #begin(
     name: string,
     spare: EngineVolume,
@@ -159,6 +168,7 @@ export class Spares {
       : plainVolume(this.#engine, of));
     const incoming = notePath(spare, `incoming-${transferId}`);
     const isFile = isDirectory(of) && (await holdsFile(spare));
+    // These notes describe a bind mount's present directory, which is about to be replaced.
     for (const note of ['inode', 'started', 'origin']) await writeNote(target, note, undefined);
     if ((await readNote(target, 'transfer')) !== transferId) {
       if (!existsSync(incoming)) await rename(spare.Mountpoint, incoming);
@@ -197,6 +207,7 @@ export class Spares {
     if (existsSync(target)) await this.#mirror(incoming, target);
   }
 
+  /** Does for a single bind-mounted file what `#displace` does for a directory: saves it in the spare, and copies the new one over it. */
   async #swapFile(
     spare: EngineVolume,
     { Mountpoint: target }: EngineVolume,

@@ -1,6 +1,9 @@
 /*
- * The bash scripts of `Stage`. Each runs in the volume, with the stage's directory as `$1`. They work on lists of records
- * `VERSION \t DETAIL \t PATH \0`, which are sorted.
+ * The bash scripts of `Stage`, which builds a local stand-in for a volume so that its containers are paused only briefly for a backup.
+ * The first pass is a restic snapshot taken while they run. A file that it already has gets a placeholder, which is a sparse file with
+ * the same size and attributes. Every other file is copied.
+ *
+ * Each script runs in the volume, with the stage's directory as `$1`. They work on sorted lists of records `VERSION \t DETAIL \t PATH \0`.
  *
  * A VERSION names one state of one inode. A write in the same clock tick need not change it, so while the volume's users run, only
  * versions count that are not newer than the time `$2`.
@@ -20,6 +23,7 @@ const version = '%y %m %U %G %T@ %s %D %i %C@';
 const printRecord = String.raw`-printf '${version}\t%k\t%p\0'`;
 const tar = `tar --absolute-names --numeric-owner --xattrs --xattrs-include='*' --file="$work/others.tar"`;
 
+/** The start of every script. `is_live` succeeds while the volume's containers run, when files may vanish and errors are tolerated. */
 const prelude = String.raw`set -eo pipefail; export LC_ALL=C TMPDIR=$1; work=$1 since=$2
 settled=$([ -z "$since" ] || echo "! -newerct @$since")
 is_live() { [ -n "$since" ]; }
@@ -28,6 +32,7 @@ by_version() { join -z -t $'\t' "$@"; }
 one_path_each() { sort -zu -t $'\t' -k1,1 "$@"; }
 remove_files() { cut -z -f2 | xargs -0r rm -f --; }`;
 
+/** Writes the list `first`, and creates the other lists empty. */
 export const beginScript = `${prelude}
 { find . ! -type s $settled ${printRecord} || is_live; } | sort -zu >"$work/first"
 cd "$work"; touch known placeholders.list copies.list`;
@@ -69,6 +74,7 @@ cd "$work"; sort -z -o sides sides`;
 export const wantKnownScript = `${prelude}
 cd "$work"; rm sides; sort -z -o known known; one_path_each known >wanted`;
 
+/** Gives the placeholders their files' attributes, and removes from `known` the files that have changed meanwhile. */
 export const placeholdScript = `${prelude}${followPlan('placeholders', '--attributes-only')}
 cut -z -f1 placeholders.list | by_version - known >kept; mv kept known`;
 

@@ -18,9 +18,12 @@ const sysAdmin = 1 << 21;
 type Store = 'placeholders' | 'copies';
 
 /**
- * A local stand-in for a volume, which restic reads after the volume's users have resumed (docs/internals/recovery.md). It collects
- * versions of files: a placeholder, which is a sparse file with the size and attributes, for each that the first pass has, and a copy
- * of the others. The tree is built from those only once, by the listing of the freeze.
+ * A local stand-in for a volume, which restic reads after the volume's containers have been unpaused (docs/internals/recovery.md).
+ *
+ * A backup begins with a first pass: a restic snapshot taken while the containers run. A file that has not changed since then gets a
+ * placeholder, a sparse file with the same size and attributes, which restic does not read again. Every other file is copied.
+ * The directory `tree` is built from both only once, from the listing that was made during the pause.
+ * `stage-scripts.ts` describes the lists, such as `first`, `known` and `wanted`.
  */
 export class Stage {
   readonly tree: string;
@@ -92,6 +95,7 @@ export class Stage {
       throw new Error(`its disk has no room for ${Math.ceil(bytes / 1e6)} MB of changed files`);
     await writeRecords(this.#file('plan'), this.#plan('copies', scope));
     const options = { argument: since, copies: !this.#isAdmin, isAdmin: this.#isAdmin };
+    // The script prints the bit mask of the capabilities that the sandbox has granted to it.
     this.#isAdmin = (Number(await this.#run(scripts.copyScript, scope, options)) & sysAdmin) !== 0;
   }
 
@@ -140,7 +144,7 @@ export class Stage {
       await link(this.#file(detail), Buffer.concat([tree, Buffer.from(path, 'latin1')]));
       count += 1;
     }
-    // restic stores the number of links
+    // restic stores each file's number of hard links, so the extra links outside the tree must go.
     await removeTree(this.#file(store));
     return count;
   }

@@ -11,6 +11,7 @@ import { removeAllScratch } from './scratch.ts';
 import { listStores } from './stores.ts';
 import { removeScratchVolumes, VerifyController } from './verify-controller.ts';
 
+/** How many backups of this node may run their first pass, which reads a whole volume while its containers run, at the same time. */
 const livePassesMax = 2;
 
 /** Creates the controllers of the tasks that back up and verify this node's volumes. */
@@ -28,6 +29,7 @@ export class StorageTasks {
     };
   }
 
+  /** Returns the controller for a backup or verification task, or undefined for any other task. */
   readonly controller = (given: StorageTask): Controller | undefined => {
     // a task begins with its files, and must not begin before the cleanup has ended
     const files: StorageTask['files'] = (scope) => this.#cleaned.then(() => given.files(scope));

@@ -2,8 +2,9 @@ import { decoded, type Entry, entryOf } from './listing.ts';
 import type { StoredFile } from './restic-output.ts';
 
 /*
- * Finds the listed files that a snapshot has in the listed version. An unchanged file need not be among them: while restic read its
- * path, another directory may have been in place of its own. Both sides go into one list, which is sorted on the disk to save memory.
+ * Compares a listing of a volume with a restic snapshot, to find the files that the snapshot has exactly as listed: with the same change
+ * time, size and inode. Even an unchanged file may be missing, because its directory may have been swapped while restic read that path.
+ * The listing and the snapshot (the two "sides") go into one list, which is sorted on the disk to save memory.
  */
 
 /**

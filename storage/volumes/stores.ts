@@ -58,6 +58,7 @@ export async function createStore(
 /** Deletes a volume or a spare. Callers never pass a tracked directory, which belongs to its user. */
 export async function removeStore(engine: EngineClient, store: EngineVolume): Promise<unknown> {
   if (directoryOfSpare(store.Name) === undefined) return removeVolume(engine, store.Name);
+  // The spare of a tracked directory is registered by a symbolic link, which is removed after its files.
   const entry = (await notedDirectories(engine)).get(store.Name) ?? '';
   await removeTree(dirname(store.Mountpoint));
   return rm(entry, { force: true });

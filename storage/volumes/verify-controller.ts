@@ -163,6 +163,7 @@ export class VerifyController implements Controller {
   async #startService(parts: ContainerParts, scope: AbortSignal): Promise<string> {
     const { task, hooks, containerOf } = this.#context;
     const { ContainerSpec: container } = task.spec;
+    // A restored single file lies inside its scratch volume, so only that subpath is mounted.
     const Mounts = (container.Mounts ?? [])
       .filter(isHarmless)
       .map((mount) =>

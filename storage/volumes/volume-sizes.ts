@@ -21,6 +21,7 @@ type Size = number | 'unknown';
 interface Entry {
   state: VolumeState;
   size: Size;
+  /** When the last measurement began. */
   at: number;
   /** Infinite while a measurement waits or runs. */
   tookMs: number;
@@ -37,6 +38,7 @@ export class VolumeSizes {
   readonly #diskUsage: (dir: string) => Promise<number>;
   readonly #entries = new Map<string, Entry>();
   readonly #measuring = new Queue();
+  /** The number of volumes that share the time budget for measuring. The more there are, the less often each one is measured. */
   #parts = 0;
 
   constructor(clock: Pick<Clock, 'now'>, diskUsage: (dir: string) => Promise<number>) {

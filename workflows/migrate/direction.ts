@@ -18,7 +18,10 @@ export async function directionOf(old: DaemonHost, target: DaemonHost): Promise<
   // This is checked without a request, because nothing may be listening after an interruption.
   if (isTakenSocket(old) && !target.url.endsWith(movedSocket)) return 'left';
   if (!(await runsNatswarm(new Client(old).sendRequest))) return 'forward';
+  // From here on, the old address leads to natswarm. If the target is Docker Engine, or will be once it has its socket again, this is
+  // a switch back.
   if (isTakenSocket(target) || !(await runsNatswarm(new Client(target).sendRequest))) return 'back';
+  // Both addresses lead to natswarm. The node has already switched, unless `--from` explicitly names a socket other than Docker's.
   if (isDockerSocket(old.url) || old.from !== '--from') return 'left';
   if (isDockerSocket(target.url))
     throw new Error(`natswarm serves ${target.url}; specify Docker Engine’s socket with --host`);

@@ -33,6 +33,7 @@ export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readon
     const nodes = nodesInUse(service, fitting, found).map(hostnameOf);
     const mustRunOnce = once.includes(Spec.Name);
     const isTemporary = !hasData(Spec) && !mustRunOnce;
+    // The service can move now if its constraints allow nodes that it does not use, or later if only `node.role` excludes some nodes.
     const mayMoveNow = fitting.length > nodes.length;
     const mayMoveByRole = fittingInAnyRole.length > fitting.length;
     const needsDataHold = mayMoveNow && !isTemporary;

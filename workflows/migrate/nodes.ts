@@ -32,6 +32,7 @@ export async function labelNodes(
     }
     const before = { ...node.Spec, Labels: node.Spec.Labels ?? {} };
     const Labels = { ...before.Labels, ...one.Labels };
+    // Only `pause` and `drain` are restored, so a node that was paused or drained in the new swarm is not activated.
     const Availability = one.Availability === 'active' ? before.Availability : one.Availability;
     const Spec = { ...before, Labels, Availability, ...(one.Name && { Name: one.Name }) };
     if (sameData(Spec, before)) continue;
@@ -79,6 +80,7 @@ export async function showRoleAdvice(host: DaemonHost, dir: string): Promise<voi
     progress(line);
 }
 
+/** Prints the `migrate switch` command for each remaining node. Workers come first, because the old swarm needs its managers to the end. */
 async function showNext(
   host: DaemonHost,
   dir: string,

@@ -83,7 +83,8 @@ function downtimeText(
     holds.find((hold) => hold.service === service)?.nodes ??
     fittingNodes(service, found.nodes).map(hostnameOf);
   const [first] = orderOf(found.nodes).map(hostnameOf);
-  // the first node of the new swarm runs services that others still run in the old one
+  // A service is down if only one node may run it, or if it runs only on the first node to switch. Otherwise the new swarm starts it
+  // while the old swarm still runs it on other nodes.
   const isAlone = places.length === 1 || (hostnames.length === 1 && hostnames[0] === first);
   return isAlone ? `while ${hostnames.join(', ')} is switched` : 'no, served by other nodes';
 }

@@ -47,6 +47,7 @@ export async function readSwarm(sendRequest: SendRequest): Promise<FoundSwarm> {
       clusterVolumes(sendRequest),
       runsNatswarm(sendRequest),
     ]);
+  // The temporary service that reads the secrets for an export is not migrated.
   const services = all
     .filter(({ Spec }) => Spec.Name !== helperName)
     .sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
@@ -66,6 +67,7 @@ export async function clusterVolumes(sendRequest: SendRequest): Promise<readonly
   return (Volumes ?? []).filter((one): one is ApiVolume => one.ClusterVolume !== undefined);
 }
 
+/** Reports whether the API is natswarm's, by requesting an endpoint that Docker Engine does not have. */
 export const runsNatswarm = (sendRequest: SendRequest): Promise<boolean> =>
   sendRequest('GET', '/natswarm/tree').then(
     () => true,

@@ -47,6 +47,7 @@ const remarkFor = (names: readonly string[], remark: string): readonly string[] 
 export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
   const withSocket = services.filter(({ Spec }) => needsSocket(Spec)).map(({ Spec }) => Spec.Name);
+  // An image name whose first part has a dot or a port names a registry, which may need credentials.
   const foreign = services
     .filter(({ Spec }) => /^[^/.:]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);

@@ -58,6 +58,8 @@ function roleHoldOf(spec: Spec, { Nodes, Holds = [] }: Exported): RoleHold | und
   const otherConstraints = constraints.filter((one) => !isRoleConstraint(one));
   const others = hostsMatching(otherConstraints, Nodes).filter((name) => !hosts.includes(name));
   if (others.length > 0) return { removed, added: hostnameConstraints(hosts, others) };
+  // The other constraints alone select the same nodes. The role constraint is still removed if one of them is a worker, which may
+  // become a manager and then no longer match.
   const mayBePromoted = Nodes.some(
     ({ Hostname, Role }) => Role === 'worker' && hosts.includes(Hostname),
   );

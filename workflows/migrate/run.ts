@@ -26,6 +26,7 @@ import { translate, withHolds } from './translate.ts';
 
 export interface FromOptions {
   readonly from?: string;
+  /** `--once`: the services that must not run in both swarms at the same time. */
   readonly once?: readonly string[];
 }
 export interface ExportOptions extends FromOptions {
@@ -45,6 +46,7 @@ export interface SwitchOptions {
   readonly force?: boolean;
 }
 
+/** Reads the old swarm, and computes its export and its holds. A hold is a set of constraints that keeps a service on its nodes. */
 async function inspectOldSwarm(from: string | undefined, once: readonly string[] = []) {
   const host = await withTunnel(oldHost(from), '/run/docker.sock');
   const info = await managerInfo(host);
@@ -55,6 +57,7 @@ async function inspectOldSwarm(from: string | undefined, once: readonly string[]
     throw new Error(`there is no service "${unknown}"${suggestionOrChoices(unknown, names)}`);
   const translation = translate(found);
   const exported = new Set(translation.moved.Services.map(({ Name }) => Name));
+  // A job that is not exported, such as a finished one, needs no hold.
   const holds = holdsOf(found, once).filter(
     ({ service: { Spec } }) => !isJobSpec(Spec) || exported.has(Spec.Name),
   );

@@ -24,6 +24,7 @@ const machine: ServiceMachine = { ...thisMachine(false), printLine: progress };
 const isMovable = ({ url }: DaemonHost): boolean =>
   isDockerSocket(url) && hasSystemd() && process.getuid?.() === 0;
 
+/** Reports whether natswarm has taken over Docker's socket on this machine, or begun to. */
 export const hasSocket = (): boolean => isTaken(machine);
 
 export function warnOfSocket(cause: string): void {
@@ -38,6 +39,7 @@ export const isTakenSocket = (host: DaemonHost): boolean => isMovable(host) && h
 
 /** Takes over the Docker socket, or warns if it cannot. It neither prompts nor fails, because the node runs no task until it joins. */
 export function takeOrWarn(engine: DaemonHost): Promise<void> {
+  // This replaces the prompt that `takeSocket` shows when the engine's restart would stop containers.
   const refuse = async (): Promise<never> => {
     const containers = await new Client(engine).get<readonly ApiContainer[]>('/containers/json');
     const names = containers.map(({ Names: [name = ''] }) => name.slice(1));

@@ -46,6 +46,8 @@ interface Addresses {
 export async function switchNode(node: Switch): Promise<void> {
   const { old, natswarm, aim } = node;
   const { sendRequest } = new Client(natswarm);
+  // `forward` is the usual case. `left` means that an earlier run has already left the old swarm. `back` is a return to Docker Swarm:
+  // the names are then reversed, so `old` is the natswarm daemon and `natswarm` is Docker Engine.
   const direction = await directionOf(old, natswarm);
   const given = { AdvertiseAddr: node.advertiseAddr, DataPathAddr: node.dataPathAddr };
   const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
@@ -100,6 +102,7 @@ async function leaveOld(
   // on the way back the new swarm is Docker's, which has no such check
   if ('manager' in aim && !(await runsNatswarm(sendRequest)))
     await requireManager(aim.manager, aim.token);
+  // A swarm of one node has no traffic between nodes, so it needs no WireGuard.
   const staysAlone = 'begin' in aim && aim.begin.Nodes.length < 2;
   if (encrypts && direction === 'forward' && !staysAlone)
     await requireWireguard(Name, 'begin' in aim);
@@ -115,6 +118,7 @@ async function dataPathOf(sendRequest: SendRequest): Promise<string> {
   return (readJson(file) as { DataPathAddr?: string }).DataPathAddr ?? '';
 }
 
+/** Runs `swarm init` with the exported settings, or `swarm join`. A join that continues in the background is not an error. */
 async function enter(
   sendRequest: SendRequest,
   aim: SwitchTarget,

@@ -219,6 +219,7 @@ function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
 
 function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
   const { Name, Labels, Data, Driver, Templating } = Spec;
+  // This call only validates: it throws if natswarm would reject the secret or config.
   dependencySpecFrom(kind, Spec, '');
   return {
     Name,
@@ -237,7 +238,8 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
-  // Only a single replica is pinned. Several replicas find their data as their nodes join, which `pinned` would not wait for.
+  // The volume policy `pinned` keeps a service on the node with its data. Only a service with one replica gets it. Several replicas
+  // find their data as their nodes join, which `pinned` would not wait for.
   const isPinned = !found.isNatswarm && spec.Mode.Replicated?.Replicas === 1 && hasData(spec);
   const networkNames = new Set(names.values());
   const moved = {
@@ -278,6 +280,7 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
       EndpointSpec: { ...spec.EndpointSpec, Ports: portsFrom(service) },
     }),
   };
+  // The spec is validated as `docker service create` would do it. The names stand in for the IDs, which do not exist yet.
   const withNames = withIds(moved, (_, name) => name);
   const read = convertServiceSpec(withNames, { apiVersion: '', newName: () => '' });
   checkServiceSpec(read);

@@ -55,6 +55,7 @@ export function volumeFrom(volume: ApiVolume, found: FoundSwarm): MovedVolume {
     ClusterVolumeSpec: { ...Spec, ...(Secrets && { Secrets }) },
     ...(Info?.VolumeID !== undefined && { ClusterVolume: { ID, Info, PublishStatus } }),
   };
+  // This call only validates: it throws if natswarm would reject the volume.
   volumeSpecFrom(Body, '');
   const publishedNodes = PublishStatus.map(({ NodeID }) => NodeID);
   if (!isExclusive(volume)) return { Body, After: [] };

@@ -46,6 +46,7 @@ export async function addNodes(
 ): Promise<string> {
   const { init = false, advertiseAddr = '' } = options;
   const addresses = [...new Set(destinations)].map(serverAddress);
+  // The pattern matches an IPv4 or IPv6 address, as opposed to an interface name.
   if (addresses.length > 1 && /^\d+\.|:.*:/.test(advertiseAddr))
     throw new Error(
       'servers cannot share an --advertise-addr; specify an interface name, or add them one at a time',
@@ -53,6 +54,7 @@ export async function addNodes(
   const useContext = init && addresses[0] ? await prepareContext(addresses[0]) : undefined;
   const servers: Server[] = [];
   for (const address of addresses) servers.push(await Server.connect(address));
+  // With `--init`, the first server creates the swarm.
   const founder = init ? servers[0] : undefined;
   const { manager, members } = await (founder ? swarmOf(founder) : currentSwarm(options.host));
   const refusal = await encryptionObstacle({ manager, members }, options);
@@ -87,6 +89,7 @@ export async function addNodes(
         );
       if (server === founder) await server.grantAccess().then(useContext);
       if (server === founder) await applyEncryption(server, options);
+      // A node joins an encrypted swarm paused. This checks its WireGuard tunnel, and then lets it receive tasks.
       await admit(server, node, manager);
       await checkHealth(server, manager);
     } catch (error) {
@@ -115,6 +118,7 @@ async function encryptionObstacle(
 ): Promise<string | undefined> {
   if (encrypt === undefined || members.length === 0) return undefined;
   if (encrypt === (await isSwarmEncrypted(manager))) return undefined;
+  // A repeated `--init` may turn encryption on, but may turn it off only while the swarm has no traffic between nodes.
   if (init) return encrypt ? undefined : optOutObstacle(members);
   return encrypt
     ? '--encrypt needs --init. To encrypt this swarm, run "natswarm swarm encrypt" first.'
@@ -219,6 +223,7 @@ async function create(server: Server, AdvertiseAddr: string): Promise<void> {
     const { sshAddress = '' } = server.facts;
     const isAmbiguous = AdvertiseAddr === '' && hasReason(error, 'several-addresses');
     if (!isAmbiguous) throw error;
+    // A missing, loopback or link-local address is of no use to other nodes.
     if (/^(?:$|127\.|::1$|fe80:)/.test(sshAddress))
       throw new Error(`${errorText(error)}; select one with --advertise-addr`, { cause: error });
     await create(server, sshAddress);

@@ -32,7 +32,7 @@ const notAllUpgraded = `Overlay traffic was not encrypted, because some nodes st
 const note = (text: string): Summary => ({ text, isComplete: true });
 
 /**
- * Applies the user's choice, or prompts for one if the swarm has none. Never rejects, and only a failed request to encrypt is incomplete.
+ * Applies the user's choice, or prompts for one if the swarm has none. Never rejects; only a failure to encrypt sets `isComplete: false`.
  * Resolves with undefined if there is nothing to report.
  */
 export async function settleEncryption(
@@ -42,6 +42,7 @@ export async function settleEncryption(
   let choice = encrypt;
   try {
     const { Encrypted, Chosen, AllUpgraded } = await callsOver(manager)('encryption.status', {});
+    // Without a flag, nothing is offered if the swarm has stored a choice already (`Chosen`), or if some nodes are too old to encrypt.
     if (choice === undefined && (Chosen || !AllUpgraded)) return undefined;
     // `--no-encrypt` only declines the offer, because a script repeats it at each upgrade
     if (Encrypted) return note(alreadyEncrypted);

@@ -23,6 +23,7 @@ const lagTexts: Readonly<Record<NodeMode['Mode'], string>> = {
 export async function switchEncryption(call: Client['call'], off: boolean): Promise<Summary> {
   const set = call('encryption.set', { off });
   const { Changed } = await withProgress(off ? 'turning encryption off' : checking, set);
+  // Turning encryption on has just checked the tunnels, so they are checked here only if it was on already.
   const { Problems } =
     Changed || off ? { Problems: [] } : await withProgress(checking, call('encryption.check', {}));
   if (Problems.length > 0)

@@ -111,6 +111,7 @@ export function installObstacle(facts: Facts, version: string): string | undefin
     return `natswarm ${facts.package} is installed as a Debian package. Install the package of ${version} with apt-get, or run "apt-get remove natswarm" there, which keeps the node's state`;
   if (facts.dockerSwarm !== undefined)
     return 'its Docker Engine is in a Docker Swarm. Use "natswarm migrate", or run "docker swarm leave" there';
+  // With the Debian package, the installer does not run, so its obstacle does not apply.
   return (facts.package === undefined && facts.engineObstacle) || undefined;
 }
 

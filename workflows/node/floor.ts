@@ -19,7 +19,10 @@ export const isManager = ({ ManagerStatus }: Member): boolean => ManagerStatus !
 /** Reports whether the node is known to be down. A node whose state is unknown may be up. */
 export const isDown = ({ Status }: Member): boolean => Status.State === 'down';
 
-/** Reports whether upgrading these nodes could put this version and an outdated one at the two ends of a node's session. */
+/**
+ * Reports whether the upgrade could leave an upgraded node and an outdated one as manager and worker of each other: either a manager is
+ * upgraded, or any node is upgraded while a manager is outdated.
+ */
 export const crossesFloor = (nodes: readonly Member[], upgraded: readonly Member[]): boolean =>
   upgraded.some(isManager) || (upgraded.length > 0 && nodes.filter(isManager).some(runsOldVersion));
 

@@ -36,7 +36,11 @@ const isBad = ({ verdict }: Finding): boolean => verdict === 'bad';
 
 export const isConnection = (finding: Finding): boolean => peerOf(finding) !== undefined;
 
-/** Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem. */
+/**
+ * Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem.
+ * A finding has its subject in `of`, its result in `said`, and the remedy in `todo`.
+ * @param shouldCheck Selects the findings to consider.
+ */
 export async function checkHealth(
   server: Server,
   manager: SendRequest,
@@ -44,6 +48,7 @@ export async function checkHealth(
 ): Promise<void> {
   const findings = (await server.doctor()).filter(counts);
   const list = (): Promise<readonly Member[]> => manager('GET', '/nodes');
+  // A probe may have failed because its target has just gone down. The swarm gets time to notice that, which excuses the failure.
   const checkExplained = async (): Promise<readonly Member[] | undefined> => {
     const members = await list();
     const failedProbes = relevantFindings(findings, members).filter(isBad).filter(peerOf);

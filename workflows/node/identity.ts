@@ -53,6 +53,7 @@ export function addressObstacle(
   const wanted = isIP(addressText(host)) === 0 ? interfaceAddresses : [addressText(host)];
   if (wanted.length === 0 && addresses !== '')
     return `--advertise-addr ${given} is neither an IP address nor an interface with an address on this server`;
+  // A server that is already a node keeps its address, so the flag must name that one.
   const member = members.find(({ ID }) => ID === nodeId);
   if (member === undefined) return undefined;
   const manager = splitHostPort(member.ManagerStatus?.Addr ?? '');

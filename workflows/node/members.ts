@@ -151,6 +151,7 @@ export function quorumObstacle(nodes: readonly Member[], id: string): string | u
   const others = managers.filter(({ ID }) => ID !== id);
   const lost = others.filter((node) => !isReachable(node));
   const keepsMajority = others.length - lost.length > managers.length / 2;
+  // A restart is allowed if the node is no manager, if all other managers are reachable, or if the reachable ones are a majority.
   if (others.length === managers.length || lost.length === 0 || keepsMajority) return undefined;
   const refusal = `stopping this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
   return [refusal, ...lost.flatMap((node) => localRemedy(node) ?? [])].join('\n');

@@ -79,6 +79,7 @@ async function connect(
   if (isTrusted || !process.stdin.isTTY)
     return { server: await Server.connect(address), isTrusted };
   try {
+    // Batch mode sends no password. If the login needs one, the user must confirm the destination first.
     return { server: await Server.connect(address, true), isTrusted };
   } catch (error) {
     const warning = [

@@ -7,6 +7,10 @@ import type { Health, Maintenance, SwarmAccess } from './maintenance.ts';
 import { type Member, nameOfMember } from './members.ts';
 import { type JobWait, pauseForJobs } from './running-jobs.ts';
 
+/**
+ * Returns one of the node labels from which an interrupted reboot resumes. `availability` is set once it is the node's turn, and has the
+ * availability to restore. `services` has the services to wait for afterwards.
+ */
 export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): string | undefined =>
   Spec.Labels?.[rebootLabels[name]];
 
@@ -34,6 +38,7 @@ export class RebootTurn {
       this.#node.Spec.Availability) as Member['Spec']['Availability'];
   }
 
+  /** Pauses the node, waits for its jobs, moves the tasks that can move, and drains the rest. */
   async vacate(jobWait: JobWait): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
     const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';

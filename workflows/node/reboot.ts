@@ -31,7 +31,10 @@ export interface RebootOptions extends MaintenanceOptions {
 
 const limitS = { boot: 900, daemon: 120 } as const;
 
-/** Runs `natswarm node reboot`. Node labels record its progress, so that an interrupted run can be resumed. */
+/**
+ * Runs `natswarm node reboot`. Node labels record its progress, so that an interrupted run can be resumed. Every selected node gets the
+ * label `boot`, with its boot ID before the reboot. The node whose turn has begun also has the label `availability`.
+ */
 export async function rebootNodes(
   names: readonly string[],
   options: RebootOptions,
@@ -146,6 +149,7 @@ async function reboot(
 ): Promise<void> {
   const turn = await RebootTurn.of(swarm, node);
   let server = before;
+  // An unchanged boot ID means that the reboot is still to be done. Otherwise an interrupted run has already rebooted the server.
   if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
     const key = await beforeRestart(before, node, swarm.sendRequest);
     await turn.vacate(jobWait);
@@ -171,6 +175,7 @@ async function reboot(
 async function restart(before: Server): Promise<Server> {
   before.report('rebooting');
   const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
+  // The reboot may cut the SSH connection, which is no error. `outputOf` throws for any other failure.
   if (outcome.code !== sshFailed) outputOf(outcome, 'systemctl reboot');
   const address = serverAddress(before.name);
   const isBatch = !process.stdin.isTTY;

@@ -8,6 +8,8 @@ import type { SendRequest } from '../../client/client.ts';
 import { type Member, nameOfMember } from './members.ts';
 import type { Server } from './server.ts';
 
+// This workstation records which SSH destination (`USER@HOST`) belongs to which node. Commands trust a recorded destination with
+// passwords, and fail over to a recorded manager.
 /** Returns the SSH destinations that this workstation has recorded for a node. */
 export const destinationsOf = ({ ID }: Member): readonly string[] =>
   knownServers()
@@ -51,7 +53,7 @@ export async function recordAdded(
     );
 }
 
-/** Records the manager that the command uses. Only a recorded context fails over. */
+/** Records the manager that the command reaches over SSH. A Docker context fails over to other managers only if its own is recorded. */
 export async function recordHost(
   { url }: DaemonHost,
   members: readonly Member[],

@@ -55,6 +55,8 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   if (obstacle) throw new Error(`${obstacle}\n${unchanged}`);
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const isDown = node.Status.State === 'down';
+  // A node that is down can be retired only if it is a drained worker without volumes, as an interrupted run leaves it.
+  // Any other node that is down gets the advice of `downText`.
   if (!isDown || node.Spec.Availability === 'drain') requireDispensable(dependents, options);
   if (
     isDown &&
@@ -67,8 +69,9 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     return remove(swarm, node);
   }
   if (isDown) throw new Error(downText(name, node, dependents));
+  // A replicated database already lacks a member on another node, so this node's member must not stop.
   if (dependents.LacksMember) throw new Error(`${dependents.Obstacle}\n${unchanged}`);
-  // a demoted node cannot remove itself
+  // A demoted node cannot remove itself, so if the command uses this node's API, it continues on another manager.
   const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
   const reach = async (one: Member): Promise<Server> => {
     const reachOptions = { manager: swarm.sendRequest, trust: options.trust ?? [], unchanged };
@@ -150,6 +153,7 @@ async function abandonPaths(
   await swarm.call('node.abandon', { id });
 }
 
+/** Returns the names of the images that no other node has with the same ID. `More` counts the images that a node's list omits. */
 async function imagesOnlyOn(swarm: Maintenance, { ID }: Member): Promise<readonly string[]> {
   const all = await swarm.call('image.list', {});
   const own = all.find(({ NodeID }) => NodeID === ID);
@@ -234,6 +238,7 @@ async function emptyNode(
   await swarm.untilHealthy(node, awaited);
 }
 
+/** Reports whether the server can run `swarm leave`, which has to write to its state directory. */
 const canLeave = ({ facts }: Server): boolean => facts.readOnlyState === undefined;
 
 async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {

@@ -18,6 +18,7 @@ export const takesSocket = ({ dockerSocket }: Facts, { takeSocket }: SocketOptio
 export async function provideSocket(server: Server, options: SocketOptions): Promise<void> {
   if (takesSocket(server.facts, options)) {
     server.report('taking the Docker socket');
+    // `live-restore` is enabled for good only on an engine that this run has installed.
     const flags = server.facts.dockerSocket === undefined ? ['--live-restore'] : [];
     const outcome = await outcomeOf(
       server.start(['bash', '--norc', '-c', script, 'take', ...flags]),

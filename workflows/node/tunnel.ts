@@ -7,6 +7,7 @@ import { type Member, nameOfMember } from './members.ts';
 import { swarmAt } from './record.ts';
 import type { Server } from './server.ts';
 
+/** Reports whether `node add` has paused the node until its WireGuard tunnel is checked. The label tells that from a user's pause. */
 const isUnchecked = ({ Spec }: Member): boolean => Spec.Labels?.[uncheckedLabel] !== undefined;
 
 export const isSwarmEncrypted = async (manager: SendRequest): Promise<boolean> =>

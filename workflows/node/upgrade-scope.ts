@@ -49,11 +49,13 @@ export async function upgradeScope(
 ): Promise<UpgradeScope> {
   const { names, reinstall, trust } = selection;
   const isAll = names.length === 0;
-  // an outdated node that is out of reach must not keep the rest of the swarm from its upgrade
+  // An outdated node runs a version that is too old to work beside this one. Such nodes are examined separately below, so that an
+  // unreachable one does not keep the rest of the swarm from its upgrade.
   const candidates = isAll ? nodes.filter((node) => !runsOldVersion(node)) : nodes;
   const steps = planUpgrade(candidates, names, version, reinstall);
   const planned = steps.map(({ node }) => node);
   const required = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
+  // The named nodes may be upgraded alone if that cannot pair an upgraded node with an outdated one as manager and worker.
   if (!isAll && !crossesFloor(nodes, planned)) return { reached: required, skipped: [] };
 
   const others: Reached[] = [];
@@ -88,7 +90,7 @@ async function examine(
   } catch (error) {
     return { skipReason: errorText(error) };
   }
-  // A node that the managers refuse is down too, but its server responds.
+  // An outdated node that the managers refuse is shown as down although its server responds. So an upgrade of all nodes tries it anyway.
   if (isDown(node) && !isAll) return { skipReason: down };
   try {
     const server = await reach(step, { manager, trust });

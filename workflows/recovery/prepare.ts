@@ -15,6 +15,7 @@ import { resticOn } from './remote-restic.ts';
 import { untilUnlocked } from './seed.ts';
 
 export interface PlanOptions {
+  /** `--drill`: a rehearsal of the restore on spare servers, while the real swarm keeps running. */
   readonly drill?: boolean;
   readonly map?: readonly string[];
   readonly before?: Date;
@@ -54,6 +55,7 @@ export async function prepare(
     });
   const before = limitOf(options);
   const [first, ...others] = servers as [Server, ...Server[]];
+  // If a server is already in a swarm, this run can only resume an earlier one. Its plan exists, so the volumes' backups are not listed.
   const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
   const read = async () => {
     const restic = await resticOn(first);
@@ -68,7 +70,7 @@ export async function prepare(
     'reading the backups',
     Promise.all([
       withServerError(first, read()),
-      // each server restores its own volumes
+      // Each server restores its own volumes, so each must be able to open the repository.
       ...others.map((server) =>
         withServerError(
           server,
@@ -127,6 +129,7 @@ async function begunPlan(
   const leave = `first run "${manager.docker} swarm leave --force"`;
   const live = 'it belongs to the real swarm: a drill needs spare servers';
   if (RepositoryID !== file.repositoryId) throw foreign(manager);
+  // A swarm with this file's repository but without a restore plan is the original one.
   if (Plan === undefined)
     throw refusal(manager, drill ? live : 'it belongs to the swarm of this file, which still runs');
   const stranger = members.find(({ facts }) => !nodes.some(({ ID }) => ID === facts.nodeId));

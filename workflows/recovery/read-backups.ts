@@ -83,7 +83,8 @@ export async function readState(
     );
   });
   requireRestorable(saved.store, newestLevel);
-  // The latest password may open nothing, or only newer repositories, so all passwords since the recovery file's are collected.
+  // The backup password may have changed since the recovery file was written, and each volume's repository may have any of the
+  // passwords. So they are collected from the state backups, newest first, until one is no newer than the file.
   const secrets = [];
   for (const { id } of snapshots.toReversed().slice(0, statesReadMax)) {
     const state = id === snapshot.id ? saved : await load(id).catch(() => undefined);
@@ -100,6 +101,7 @@ export async function readState(
   return { ...saved, settings: withPasswordsOf(file.settings, texts) };
 }
 
+/** Returns the text and creation time of the secret with the backup settings, or an empty list if this state has none. */
 function secretIn(store: Store): readonly { readonly at: number; readonly text: string }[] {
   const name = recoveryOf(store)?.settings.secret.toLowerCase() ?? '';
   return [...store.where('secret', 'name', name)].map(({ meta, spec }) => ({
@@ -139,6 +141,7 @@ export async function readVolumes(
   };
   const failedListing = (error: unknown): SnapshotListing =>
     isAbsentRepository(error) ? { snapshots: [] } : { error: errorText(error) };
+  // The images' repository is opened only to test the password.
   const [images, ...found] = await Promise.all([
     open(...imageRepository({ ...file, settings })).then(
       (): SnapshotListing => ({ snapshots: [] }),

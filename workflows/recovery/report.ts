@@ -109,6 +109,7 @@ export interface Result {
   readonly isEarlier: boolean;
 }
 
+/** Returns the services that do not run because a drill (a rehearsal with `--drill`) refuses them. They do not count as problems. */
 function leftOut({ plan, services }: Result, { store }: SavedState): readonly ServiceState[] {
   return services.filter(({ name, problem }) => {
     const service = plan.isDrill && problem !== undefined && store.serviceByName(name);

@@ -57,12 +57,14 @@ export async function restoreSwarm(
 ): Promise<string | Summary> {
   const file = fileIn(path);
   const addresses = [...new Set(destinations)].map(serverAddress);
+  // The pattern matches an IPv4 or IPv6 address, as opposed to an interface name.
   if (addresses.length > 1 && /^\d+\.|:.*:/.test(options.advertiseAddr ?? ''))
     throw new Error('servers cannot share an --advertise-addr; specify an interface name');
   const connected: Server[] = [];
   for (const address of addresses) connected.push(await Server.connect(address));
   const prepared = await prepare(file, connected, options);
   const { plan, isResumed } = prepared;
+  // The servers are put in the plan's order. The first one, the founder, receives the swarm's state, and the others join it.
   const servers = plan.servers.flatMap(
     ({ destination }) => connected.find(({ name }) => name === destination) ?? [],
   );
@@ -77,7 +79,8 @@ export async function restoreSwarm(
   if (!isResumed && !options.force && !(await isConfirmed(consequence, 'restore this plan')))
     return 'No server was changed.';
   const nodes = await formSwarm(servers, prepared, options);
-  // A drill's servers are not recorded: a drill has the real swarm's ID, so commands would fail over to it.
+  // A drill (`--drill`) is a rehearsal on spare servers. They are not recorded on this workstation, because a drill has the real swarm's
+  // ID, so commands would fail over to it.
   if (useContext) {
     knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
     for (const [server, node] of nodes) await record(server.name, node, founder.sendRequest);
@@ -172,6 +175,7 @@ async function fill(
   );
 }
 
+/** Resolves with the proxy's sites once none is pending, or when the time is up. */
 function checkedDomains(client: Client): Promise<readonly ApiDomain[]> {
   const end = Date.now() + siteLimitMs;
   return pollUntilResult(

@@ -35,6 +35,7 @@ import type { NodeFiles } from '../../daemon/node/node-files.ts';
 import { ownAddresses } from '../../daemon/node/own-addresses.ts';
 import { keysOfCertificate } from '../../daemon/node/own-certificate.ts';
 
+/** Binds the encryption to this use, so that other encrypted data cannot pass for a backup. */
 const purpose = 'backup';
 /** Added to the backup's log index, so that no index is reused even if the cluster continued for long after the backup. */
 const recordsGap = 1e9;
@@ -115,6 +116,7 @@ export async function restoreBackup(
   const state = decodeCheckpoint(backup.data);
   const store = Store.load(backup.seq, state.objects);
   const { cluster, authority } = requireRestorable(store, config.featureLevel);
+  // The restored swarm begins a new generation of the log. Using the time also puts it above those that began after the backup.
   const generation = Math.max(backup.generation + 1, Math.floor(nowMs / 1_000));
   const { privateKey } = generateKeys();
   const founded = {
@@ -133,6 +135,7 @@ export async function restoreBackup(
   });
   const seq = backup.seq + recordsGap;
   const at = Math.max(state.at, nowMs);
+  // During `natswarm recovery restore`, the node stays paused, so that no task starts before its volumes are restored.
   const object = managerNode(founded, config, certificate, isRestoring(store) ? 'pause' : 'active');
   store.apply({ index: seq, at, changes: [{ op: 'put', kind: 'node', object }] });
 

@@ -60,6 +60,7 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
     listens.length === 0
       ? []
       : [{ path: dropIn('docker.socket'), text: listensElsewhere(listens) }];
+  // The engine's address is changed where it is set: nowhere (the default), in a `-H` flag, in daemon.json, or in docker.socket (`fd://`).
   if (hosts.length === 0) return [...socket, startedBy(`${command} --host=unix://${movedSocket}`)];
   if (flags.some(isDefaultHost))
     return [...socket, startedBy(command.replaceAll(hostFlag, movedFlag))];

@@ -232,6 +232,7 @@ async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<vo
   await machine.systemctl('daemon-reload');
   // A daemon in a restart loop starts the engine each time, which cancels a stop but not a restart.
   await restartEngine(machine, engine, 'restart', dockerSocket);
+  // Writing '' removes a file, here the stale socket.
   machine.write(movedSocket, '');
   await machine.systemctl(isRunning ? 'restart' : 'stop', 'natswarm.service');
   machine.write(unitFile, '');

@@ -98,6 +98,7 @@ export function followTransfer(
   );
 }
 
+/** Returns the copies that hold the volume's current data, as opposed to leftovers such as the source of a completed move. */
 export const liveCopies = ({ Copies }: LocalVolume): readonly LocalVolumeCopy[] =>
   Copies.filter(({ State }) => State === 'live');
 

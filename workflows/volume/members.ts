@@ -20,6 +20,7 @@ export async function peersOf(
   const path = filtered('/services', { label: [quorumLabel] });
   const specs = (await client.get<readonly ApiService[]>(path)).map(({ Spec }) => Spec);
   const users = usersOf(volumes);
+  // Services with the same value of the quorum label form one replicated database.
   const quorums = specs.filter(({ Name }) => users.has(Name)).map(quorumOf);
   return specs.filter((spec) => quorums.includes(quorumOf(spec))).map(({ Name }) => Name);
 }

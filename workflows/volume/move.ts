@@ -87,6 +87,7 @@ async function moveTo(
       overwrite: options.overwrite,
     });
   } catch (error) {
+    // Only a refusal (4xx) leads to the next target. After any other error, the move may have begun.
     if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
     return moveTo(client, volume, others, options);
   }
