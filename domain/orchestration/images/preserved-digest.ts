@@ -5,6 +5,7 @@ const stackImageLabel = 'com.docker.stack.image';
 
 const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => plainFields(value) ?? {};
 
+/** Reads the image-related parts of a service spec that may not be validated yet. `named` is the image as the stack file names it. */
 function partsOf(spec: unknown) {
   const template = fieldsOf(fieldsOf(spec)['TaskTemplate']);
   return {

@@ -40,9 +40,11 @@ export function withRecord(
   replacedId: string | undefined,
 ): readonly ImageRecord[] {
   if (added.id === replacedId) return withSwarmOrigin(records, added);
+  // The tag is natswarm's if it did not exist before, or if natswarm had created it for the replaced image.
   const isOwnTag =
     replacedId === undefined ||
     records.some(({ name, id }) => name === added.name && id === replacedId);
+  // The previous image loses the tag but stays recorded, for a later removal. Untagged records of the new image are dropped.
   const others = records
     .map((one) => (one.name === added.name ? { ...one, name: '' } : one))
     .filter(({ name, id }) => name !== '' || id !== added.id);
@@ -89,6 +91,7 @@ const digestOf = (reference: string): string | undefined => reference.split('@')
 /** Returns a test of whether one of the references, by tag, digest or ID, means an image. */
 export function referredToBy(references: readonly string[]): (image: EngineImage) => boolean {
   const names = new Set(references.map((one) => digestOf(one) ?? shortImageName(one)));
+  // A reference in hexadecimal may be an image ID or a prefix of one.
   const ids = references.flatMap((one) => /^(?:sha256:)?([0-9a-f]{4,64})$/.exec(one)?.[1] ?? []);
   return (image) =>
     tagsOf(image).some((tag) => names.has(tag)) ||

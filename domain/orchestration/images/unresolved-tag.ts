@@ -43,7 +43,10 @@ export interface Resolution {
   readonly unresolvedTag?: string;
 }
 
-/** Reports whether the client has tried to resolve the image. It records that in the spec, where earlier managers ignore unknown fields. */
+/**
+ * Reports whether the client has tried to resolve the image. It sends its `--resolve-image` mode in the spec's `ResolveImage` field,
+ * which earlier managers ignore.
+ */
 export function wasResolutionAttempted(spec: unknown, before: ServiceSpec | undefined): boolean {
   const mode = plainFields(spec)?.['ResolveImage'];
   return mode === 'always' || (mode === 'changed' && !isSameInFile(spec, before));
@@ -66,13 +69,14 @@ export const isDigestOf = (tag: string, image: string): boolean =>
 /**
  * Drops the builds that are older than the image that the service runs. The containerd store cannot distinguish a build from an image
  * that a user has pulled, and a forgotten pull must not downgrade a database.
+ * @param pinned the service's present image, with its digest
  */
 export function withoutEarlierPulls(
   builds: readonly LocalImage[],
   pinned: string,
   held: readonly { readonly id: string; readonly createdAt: number }[],
 ): readonly LocalImage[] {
-  // Only that store uses digests as IDs.
+  // Only the containerd store uses digests as IDs. With any other store nothing matches, so all builds stay.
   const running = held.find(({ id }) => pinned.endsWith(`@${id}`));
   const earlier = held.filter(({ createdAt }) => running && createdAt < running.createdAt);
   return builds.filter((build) => !earlier.some(({ id }) => id === build.id));
@@ -115,6 +119,7 @@ export function lookupCredentials(
   const present = before?.TaskTemplate.ContainerSpec;
   const isSameRegistry = present && registryHostOf(present.Image) === registryHostOf(image);
   const stored = isSameRegistry ? present.PullOptions?.RegistryAuth : undefined;
+  // In order: the swarm's registry login, the credential that the service will have after this deploy, and the client's.
   const all = [loginFor(view, image), sent ?? stored, sent ?? ''];
   return [...new Set(all.filter((auth) => auth !== undefined))];
 }

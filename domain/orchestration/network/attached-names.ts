@@ -16,7 +16,7 @@ function spellingsOf(row: TableRow, network: string): readonly string[] {
 
 /**
  * Checks the DNS names requested for a standalone container. Throws if a service or a task already has one of them.
- * @returns names that containers of other nodes have, which keep them
+ * @returns the requested names that standalone containers on other nodes already have. They keep resolving to those containers.
  */
 export function heldNames(
   view: View,
@@ -30,6 +30,7 @@ export function heldNames(
       const taken = new Set(spellingsOf(row, spec.Name));
       const name = names.find((one) => taken.has(one.toLowerCase()));
       if (name === undefined) continue;
+      // A standalone container's row has its own ID as the service ID. Any other row is a service or one of its tasks.
       if (row.kind !== 'task' || row.serviceId !== row.id) {
         const holder = row.kind === 'service' ? `service ${row.name}` : 'a task';
         throw daemonFault(

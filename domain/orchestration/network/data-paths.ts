@@ -26,9 +26,11 @@ export class PathHistory {
   /** Takes the present paths, forgets all others, and returns those to probe in this round. */
   next(paths: readonly DataPath[]): readonly DataPath[] {
     const present = new Map(paths.map((path) => [pathKey(path), path]));
+    // This also removes the known paths from `present`, so the next loop adds only the new ones.
     for (const key of this.#paths.keys()) if (!present.delete(key)) this.#paths.delete(key);
     for (const [key, path] of present) this.#paths.set(key, { path, misses: 0 });
     const due = [...this.#paths].slice(0, limits.pathProbesPerRound);
+    // Reinserting an entry moves it to the end of the map, so the other paths get their turn first.
     for (const [key, entry] of due) {
       this.#paths.delete(key);
       this.#paths.set(key, entry);
@@ -36,6 +38,7 @@ export class PathHistory {
     return due.map(([, { path }]) => path);
   }
 
+  /** Records the result of one probe. A response resets the path's count of failures. */
   note(path: DataPath, isMissed: boolean): void {
     const entry = this.#paths.get(pathKey(path));
     if (entry !== undefined) entry.misses = isMissed ? entry.misses + 1 : 0;

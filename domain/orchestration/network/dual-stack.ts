@@ -29,6 +29,7 @@ function rangesOf(subnets: Subnets): readonly Ranges[] {
   return ranges;
 }
 
+/** Returns the address with the same offset in `to` as `address` has in `from`, or undefined if it is outside either range. */
 function translated(address: string, from: IpBlock, to: IpBlock): string | undefined {
   const number = ipNumber(address);
   if (number === undefined || !isWithin(from, number)) return undefined;

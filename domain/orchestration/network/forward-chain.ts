@@ -13,6 +13,7 @@
 /** natswarm's chain. The DOCKER prefix makes a downgraded daemon restore it along with the jumps to it, which would otherwise fail. */
 const ownChain = 'DOCKER-NATSWARM';
 const ownJump = `-j ${ownChain}`;
+/** The jumps at the end of DOCKER-USER, for packets from natswarm's and the engine's bridges. `+` is iptables' wildcard. */
 const containerJumps = ['ns-+', 'br-+', 'docker0'].map((bridge) => `-i ${bridge} ${ownJump}`);
 
 /** Matches the rules that natswarm 0.4 and earlier insert at the top of DOCKER-USER. */

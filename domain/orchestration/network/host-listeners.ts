@@ -42,6 +42,7 @@ export function newlyExposedPorts(
   return wanted.filter(({ key, bind }) => binds.get(key) !== '' && binds.get(key) !== bind);
 }
 
+/** Returns the spec's routing mesh ports whose published number the user has chosen, as opposed to those that the swarm allocates. */
 function fixedPortsOf({ EndpointSpec, Labels }: ServiceSpec): readonly MeshPort[] {
   const ports = (EndpointSpec?.Ports ?? []).filter(
     (port) => isMeshPort(port) && !needsPublishedPort(port),
@@ -65,7 +66,10 @@ export const newMeshPorts = (view: View, changes: readonly Change[]): readonly M
     return portsAdded(spec, change.op === 'patch' ? view.service(change.id)?.spec : undefined);
   });
 
-/** Returns the ports to check on a node, without its tasks' host-mode ports. Commands already reject lasting conflicts with those. */
+/**
+ * Returns the ports to check for listeners on a node. Those that its own tasks publish in host mode are left out, because the commands
+ * already reject lasting conflicts between services.
+ */
 export function portsToCheck(
   view: View,
   { id }: Node,

@@ -19,6 +19,7 @@ export function hostnameOf(
   if (!source || node === undefined || !isWanted(task.desired)) return {};
   const hostname = expanded(source, task, node);
   if (!dnsName.test(hostname)) return {};
+  // A name with a dot may be a real domain, and the node's hostname may be in the site's DNS. A task must not take over either.
   const yields = hostname.includes('.') || hostname === nodeNameOf(node, 'hostname');
   return { hostname: hostname.toLowerCase(), ...(yields && { hostnameYields: true }) };
 }

@@ -87,7 +87,7 @@ export class ClusterNames {
     return undefined;
   }
 
-  /** Returns the gateway of the container at `address`, if that shares a node and a network with the client. */
+  /** Returns the gateway address of the container at `address`, if that container shares a node and a network with the client. */
   gatewayOfNeighbour(client: string, address: string): string | undefined {
     const nodeId = this.#taskAt(client)?.nodeId;
     return this.#namedNetworksOf(client)
@@ -131,7 +131,10 @@ export class ClusterNames {
   }
 }
 
-/** Chooses the result of one network, since a service has other addresses on each: the first one with addresses. */
+/**
+ * Chooses among the results of the client's networks, because a service has different addresses on each. The first result with addresses
+ * wins. Otherwise an empty one does, which means that the name exists.
+ */
 const firstServed = (found: readonly (Resolved | undefined)[]): Resolved | undefined =>
   found.find((one) => one !== undefined && one.addresses.length > 0) ??
   found.find((one) => one !== undefined);
@@ -140,6 +143,10 @@ const firstServed = (found: readonly (Resolved | undefined)[]): Resolved | undef
 const isAttached = (row: TableRow): row is TaskRow =>
   row.kind === 'task' && row.serviceId === row.id;
 
+/**
+ * Reports whether the service belongs to the same replicated database as the client. In this file, `quorum` is the client's
+ * `natswarm.quorum` label, which names that database; it is undefined for other clients.
+ */
 const isOfQuorum = (service: ServiceRow, quorum: string | undefined): boolean =>
   quorum !== undefined && service.quorum === quorum;
 
@@ -241,6 +248,7 @@ class NetworkNames {
     const { quorum, resolvesToSelf } = service;
     const replicas = resolvesToSelf ? [] : this.#reachable(service, quorum);
     // Members of a cluster may find each other by an alias that their services share.
+    // The addresses of those other services are appended, without the ones of the task's own service.
     const own = this.#addressesOf(rowKey(service), quorum);
     const shared = task.isServing || quorum ? this.#find(bare, quorum)?.addresses : undefined;
     const others = shared?.filter((address) => !own.includes(address)) ?? [];
@@ -301,6 +309,7 @@ class NetworkNames {
   #find(name: string, quorum?: string): Resolved | undefined {
     const keys = [...(this.#named.get(name) ?? [])];
     const services = keys.filter((key) => this.#rows.get(key)?.kind === 'service');
+    // A service has priority over a task with the same name.
     const holders = services.length > 0 ? services : keys;
     if (holders.length > 0)
       return { addresses: holders.flatMap((key) => this.#addressesOf(key, quorum)) };
@@ -329,6 +338,7 @@ class NetworkNames {
     return { addresses, ...(mayBeExternal && { yields: true }) };
   }
 
+  /** Reports whether a standalone container's name resolves to that container, and not to another holder of the name. */
   #leadsTo({ name, nodeId, address }: TaskRow): boolean {
     const wanted = name.toLowerCase();
     const found = this.#find(wanted) ?? this.#holders(wanted, nodeId);
@@ -341,7 +351,7 @@ class NetworkNames {
     if (row?.kind === 'task') return [row.address];
     if (row?.kind !== 'service') return [];
     if (row.virtualIp === undefined) return this.#reachable(row, quorum);
-    // the virtual IP leads only to tasks that serve
+    // The virtual IP leads only to tasks that serve. While none does, members of the same database get the starting tasks instead.
     const isIdle = isOfQuorum(row, quorum) && this.#reachable(row).length === 0;
     const starting = isIdle ? this.#reachable(row, quorum) : [];
     return starting.length > 0 ? starting : [row.virtualIp];

@@ -45,16 +45,19 @@ export function portForwards(
 ): readonly PortForward[] {
   const { addresses = [], spec } = task;
   const own = addresses.map(({ address }) => address);
+  // The ingress network is the only one on which the task has an address although its spec does not list it.
   const ingress = addresses.find(
     ({ networkId }) => !spec.Networks?.some(({ Target }) => Target === networkId),
   )?.address;
   const published = publishedKeys(task);
+  // Published ports are sorted first, so that the limit at the end never cuts them off.
   const forwards = [...Map.groupBy(listeners, ({ key }) => key)]
     .sort(([a], [b]) => Number(published.has(b)) - Number(published.has(a)) || (a < b ? -1 : 1))
     .flatMap(([key, group]) => {
       const bound = new Set(group.map(({ address }) => address));
       const to = own.find((address) => bound.has(address));
       const from = own.filter((address) => !bound.has(address));
+      // Nothing needs forwarding if the program listens on all of the task's addresses, and nothing can be if it listens on none.
       if (bound.has('*') || bound.has('0.0.0.0') || to === undefined || from.length === 0)
         return [];
       const isOnIngressOnly = to === ingress && from.length === own.length - 1;

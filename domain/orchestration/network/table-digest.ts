@@ -47,6 +47,7 @@ export class TableDigest {
     if (before === digest) return false;
     if (digest === undefined) rows.delete(key);
     else rows.set(key, digest);
+    // Adding the modulus keeps the difference positive, because `%` would keep a negative sign.
     const added = modulus + (digest ?? 0) - (before ?? 0);
     this.#sums[bucket] = ((this.#sums[bucket] ?? 0) + added) % modulus;
     this.#total = (this.#total + added) % modulus;

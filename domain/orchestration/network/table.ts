@@ -37,6 +37,7 @@ import {
 /** Reports whether clients may be sent to the task, as long as its node is up. */
 export const mayServe = (task: Task): boolean => passesChecks(task) && isWanted(task.desired);
 
+/** Reports whether the task could serve clients, whatever the state of its node. `serves` also checks the node. */
 export const isServingHere = (task: Task | undefined): boolean =>
   isLiveOnNode(task) && mayServe(task);
 
@@ -166,9 +167,11 @@ function nodeRow(view: View, network: OverlayNetwork, node: Node | undefined): N
     : undefined;
 }
 
+/** Returns the node's row in the separate table of all nodes (`hasNodesTable`). */
 const peerRow = (view: View, node: Node | undefined): NodeRow | undefined =>
   node && hasNodesTable(view) ? rowOfNode(view, node, true) : undefined;
 
+/** Builds a node's row. `mesh` is the node's number in the WireGuard tunnel and the routing mesh, which only some tables need. */
 const rowOfNode = (
   view: View,
   { id, description, status, mesh }: Node,
@@ -199,6 +202,7 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
     kind: 'service',
     id,
     name: spec.Name,
+    // For autoscaling, nodes count the service's connections. For scale to zero, they also hold its clients until a task serves.
     ...(isCounted(spec) && { isCounted: true }),
     ...(idleMsOf(spec) !== undefined && { holdsClients: true }),
   } as const;

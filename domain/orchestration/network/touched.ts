@@ -9,6 +9,7 @@ import { nodesTableId, rowKey, type TableRow } from '../../model/network-rows.ts
 import { switchesEncryption } from './encryption.ts';
 import { ingressOf, isServingHere, mayServe, tablesOfNode, tableOf } from './table.ts';
 
+/** Marks one row of a network's table as possibly changed. */
 type Touch = (networkId: string, kind: TableRow['kind'], id: string) => void;
 
 /**
@@ -23,7 +24,7 @@ export function touchedRows(
   const touch: Touch = (networkId, kind, id) =>
     touched.getOrInsertComputed(networkId, () => new Set()).add(rowKey({ kind, id }));
   for (const change of applied) touchBy(change, view, touch);
-  // whether a task on a node that is down gets clients depends on the other replicas
+  // A task on a node that is down gets clients only while no other replica serves. So its row may change when another replica does.
   const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));
   for (const node of services.size > 0 ? view.list('node') : [])
     for (const task of takesClients(node) ? [] : view.tasksOfNode(node.id))
@@ -63,6 +64,7 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
     case 'cluster':
       return switchesEncryption(change) ? touchAll(view, touch) : undefined;
     case 'network':
+      // Whether the separate table of all nodes exists depends on the ingress network.
       if ((after ?? before)?.spec.Ingress) touchPeers(view, touch);
       return touch(id, 'network', id);
     case 'service':
@@ -98,6 +100,7 @@ function touchService(
       touch(Target, 'service', service.id);
     if (ingress !== undefined) touch(ingress.id, 'service', service.id);
   }
+  // The rows of a replicated database's tasks show whether they are starting, so they change when the service joins or leaves one.
   if (isMemberSpec(before?.spec) === isMemberSpec(after?.spec)) return;
   for (const { id, addresses = [] } of view.tasksOfService((after ?? before)?.id ?? ''))
     for (const { networkId } of addresses) touch(networkId, 'task', id);

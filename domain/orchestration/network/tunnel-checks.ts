@@ -66,7 +66,7 @@ export const unfitNodes = (view: View): readonly TunnelProblem[] =>
   });
 
 /**
- * Returns the nodes that each node should probe. Nodes without any still open their tunnel for the others.
+ * Returns the nodes that each node should probe. A node with an empty list is included, because it must open its tunnel for the others.
  * @param from limits the check to the tunnels of this node
  */
 export function planProbes(view: View, from?: string): ReadonlyMap<string, readonly string[]> {

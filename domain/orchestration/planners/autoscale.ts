@@ -25,7 +25,9 @@ export interface Connections {
 export interface Demand {
   /** ms. */
   readonly at: number;
+  /** The lower bound, which decides about scaling up. */
   readonly least: number;
+  /** The upper bound, which decides about scaling down. */
   readonly most: number;
   /** The target that needs the most tasks, and the mean share of the reservation that was in use. */
   readonly target: ScaleTarget;
@@ -41,7 +43,7 @@ const growAfterMs = 30_000;
 const shrinkAfterMs = 300_000;
 /** Use above a target by less than this factor does not make a service grow. */
 const tolerance = 1.1;
-/** One step doubles the number of tasks, or adds this many. */
+/** One step up may double the number of tasks, or add this many if that is more. */
 const stepMin = 4;
 /** A metric value that a bus client has pushed is valid for this long, ms. */
 const sentValidMs = 60_000;
@@ -78,6 +80,10 @@ export function demandOf(
   return { ...others.reduce((a, b) => (b.least > a.least ? b : a), first), most };
 }
 
+/**
+ * Returns the demand by one target. Each task should use `share` of its `reserved` amount, for example 70% of its reserved CPU, so the
+ * number of tasks needed is the total usage divided by both.
+ */
 function demandBy(
   target: ScaleTarget,
   usages: readonly (TaskUsage | undefined)[],
@@ -139,6 +145,7 @@ export function replicasFor(
   // At least one task remains. Only sleep.ts scales a service to zero, when it has no connections.
   const clamp = (count: number): number => Math.min(max, Math.max(min, count, 1));
   const recent = demandsCovering(demands, growAfterMs, now);
+  // The minimum is what every recent sample needed, so a single spike does not scale up.
   const growth = Math.min(...recent.map(({ least }) => least));
   if (recent.length > 0 && growth > current)
     return clamp(Math.min(growth, Math.max(current * 2, current + stepMin)));
@@ -164,6 +171,7 @@ export function planScale(
   const current = replicasOf(service);
   const wanted = replicasFor(current, rule, demands, now);
   if (current === 0 || wanted === current) return [];
+  // Growing up to the rule's minimum does not wait for all replicas to run.
   if (wanted > current && current >= rule.min && !isComplete(view, service)) return [];
   if (wanted > current && singleDatabasePathOf(view, service)) return [];
   const last = demands.at(-1);
@@ -187,6 +195,7 @@ export function planLoadError(
   const service = view.service(id);
   if (service === undefined || errors === undefined) return [];
   const loadError = errors.length < loadErrorsMin ? undefined : errors.at(-1);
+  // A few errors decide nothing yet. Only a switch between available and unavailable is stored, not each new error text.
   const isSettled = errors.length === 0 || loadError !== undefined;
   return !isSettled || (service.loadError === undefined) === (loadError === undefined)
     ? []

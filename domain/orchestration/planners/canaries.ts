@@ -22,11 +22,12 @@ import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
 function canaryCountOf({ spec, updateProgress }: Service): number {
   const canary = canaryOf(spec.Labels);
   if ((canary ?? updateCheckOf(spec.Labels)) === undefined) return 0;
-  // In a replicated database, a second canary would wait for the gates of its other services, and their canaries for this one's.
+  // A replicated database gets one canary per service. Its members wait for each other's canaries to pass, so a second would deadlock.
   if (isMemberSpec(spec)) return 1;
   return Math.max(1, canary?.countOf(updateProgress?.total ?? 0) ?? 0);
 }
 
+/** Reports whether the task has the new spec, and was created after the last version that passed its gates. */
 const isNew = (builder: ServicePlanBuilder, task: Task): boolean =>
   task.specVersion > stableVersionOf(builder.service) && !builder.isDirty(task);
 
@@ -50,6 +51,7 @@ export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template 
   const canaries = canarySlots(builder);
   const count = canaryCountOf(service);
   // While this slot's node was down, another slot may have become the canary in its place.
+  // So a slot whose canary is gone gets a new one only if that does not exceed the number of canaries.
   const keepsPlace = canaryIn(builder, slot) !== undefined || canaries.length <= Math.max(1, count);
   const hasPlace = canaries.includes(slot)
     ? keepsPlace
@@ -68,7 +70,10 @@ export function monitorCanaries(builder: ServicePlanBuilder): void {
   }
 }
 
-/** Returns those of the `outdated` slots that may be updated now, and records when the gates have passed. */
+/**
+ * Returns those of the `outdated` slots that may be updated now: at first enough to become the canaries, then none while these are
+ * tested, and finally all. It records when the gates have passed.
+ */
 export function canariesFirst(
   builder: ServicePlanBuilder,
   outdated: readonly Slot[],
@@ -86,6 +91,7 @@ export function canariesFirst(
       awaitCanary(builder, progress);
       return [];
     }
+    // This is the number of tasks that is reported to the user as waiting.
     const waiting = Math.max(1, outdated.length);
     if (
       canaries.length > 0 &&
@@ -124,11 +130,13 @@ function haveCanariesPassed(
   for (const slot of canaries) {
     const task = canaryIn(builder, slot);
     const isTested = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
+    // The wait restarts when a canary recovers. One that is not running and healthy makes it infinite.
     const since = isTested && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
     until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
   }
   if (until <= now) return true;
   builder.wake(until);
+  // Users see the end of the wait in wall-clock time.
   const end = Number.isFinite(until) && { until: until + builder.wallNow - now };
   builder.note({ kind: 'update-canary', canaries: canaries.length, ...end }, waiting);
   return false;

@@ -68,11 +68,13 @@ export class DirtyCheck {
    */
   isDirty(task: Task, node: Node | undefined): boolean {
     if (task.specVersion === this.#service.specVersion) return false;
+    // `moving` lists tasks that the update replaces only to move them to another node, although their spec is current.
     if (this.#moving.has(task.id) && isWanted(task.desired)) return true;
     const difference = this.#differences.getOrInsertComputed(task.specVersion, () =>
       specDifference(this.#service, task),
     );
     if (difference.rest || (difference.registryAuth && !isPastPull(task))) return true;
+    // A change of only the placement replaces no task whose node still meets the constraints.
     return difference.placement && !(node !== undefined && this.#fits(node));
   }
 

@@ -30,6 +30,7 @@ export function staysUntilReplaced(builder: ServicePlanBuilder, task: Task): boo
   // By the time a node reboots, all tasks that can move have left it.
   if (isRebooting(node)) return false;
   if (!isLeaving || !mayReplaceFirst(builder) || hasFailedSuccessor(builder, task)) return false;
+  // `stuckSince` is when a task of the service began to wait in vain for a node or an address. It is infinite if none does.
   const until = builder.stuckSince + limits.drainWaitMs;
   if (until <= builder.now) return false;
   builder.wake(until);
@@ -84,6 +85,7 @@ export function moveFromDrained(builder: ServicePlanBuilder, slots: readonly Slo
     for (const task of tasks)
       if (isWanted(task.desired) && staysUntilReplaced(builder, task)) leaving.push(task.id);
   if (leaving.length === 0) return;
+  // A new version with the same spec and no status begins an update, which replaces exactly the tasks in `moving`.
   builder.patchService({
     moving: leaving.slice(0, limits.movesMax),
     specVersion: service.specVersion + 1,

@@ -1,5 +1,5 @@
 /**
- * Keeps one failed task of each service beyond the task history, so that its container and log can still be read:
+ * Keeps one failed task of each service, its "evidence", beyond the task history, so that its container and log can still be read:
  *
  * - of a scheduled job, the last one that failed;
  * - of any other service, the first failure of the latest restart loop.
@@ -36,6 +36,7 @@ export function withEvidence(view: View, service: Service, plan: Plan, { now }: 
   if (best === undefined || best === old) return plan;
   const object = { id: service.id, task: { ...best, desired: 'shutdown' as const } };
   const changes: Change[] = [{ op: 'put', kind: 'evidence', object }, ...plan.changes];
+  // If the plan is now too large, its last change is left to the next plan.
   return changes.length <= limits.planChangesMax
     ? { ...plan, changes }
     : { ...plan, changes: changes.slice(0, -1), wakeAt: now };
@@ -81,6 +82,7 @@ function candidatesOf(view: View, service: Service, deleted: ReadonlySet<string>
   const firsts = failed.filter((task) => isDeleted(task) && isFirstFailure(task));
   // A job's single failure counts too, because a rerun deletes it after a successful retry.
   if (firsts.length === 0 || isJob(service)) return firsts;
+  // A first failure began a restart loop only if the slot's next exit continues its series.
   const repeated = new Set(
     [...slotsOf(service, tasks.filter(endedItself)).values()].flatMap(({ tasks: ended }) =>
       ended.filter((_, i) => seriesOf(ended[i + 1]).length > 1),

@@ -5,6 +5,7 @@ import { hasStarted } from '../../model/task-phase.ts';
 import { jobTemplateNamed } from '../../store/lookups.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 
+/** Returns the position in the state log at which the service's spec was last written. */
 const specWrittenAt = ({ meta }: Service): number => meta.versionOfSpec ?? meta.version;
 
 /** Records on a job template whether its job, which has just ended, could start. A later job that starts clears the failure. */
@@ -20,9 +21,10 @@ export function recordStart(builder: ServicePlanBuilder, outcome: JobOutcome, ca
       builder.patchOther(template.id, { failedStart: undefined });
     return;
   }
-  // The deploy that has followed its dispatch may have removed the cause.
+  // A job that was lost with its node proves nothing. Neither does one that is older than the template's spec, which may have the fix.
   if (outcome === 'lost' || specWrittenAt(job) < specWrittenAt(template)) return;
   const nodeId = tasks.findLast((task) => task.nodeId !== '')?.nodeId ?? '';
+  // The first failure is kept, unless it never got a node and this one did.
   if (known === undefined || (known.nodeId === '' && nodeId !== ''))
     builder.patchOther(template.id, { failedStart: { since: now, nodeId, cause } });
 }

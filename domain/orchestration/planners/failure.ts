@@ -16,7 +16,7 @@ function exitText(task: Task, exit: Omit<TaskExit, 'ranMs'>, error: string | und
   if (state === 'complete') return `${name} exited with code 0`;
   if (code === 0 || (isStartError(code) && error && task.runningAt === undefined))
     return `${name} failed${error ? `: ${error}` : ''}`;
-  // statuses that earlier versions have stored have no reason
+  // Code 137 is SIGKILL. It may be the OOM killer's, because statuses that earlier versions have stored have no `reason`.
   const isKilled = code === 137 && (task.spec.Resources?.Limits?.MemoryBytes ?? 0) > 0;
   const hint = isKilled ? ', possibly because it exceeded its memory limit' : '';
   return `${name} exited with code ${code}${hint}`;

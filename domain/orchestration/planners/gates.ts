@@ -28,6 +28,7 @@ export function isGated({ spec, updateStatus, updateProgress, moving }: Service)
   return (state === 'updating' || state === 'paused') && hasGates(spec);
 }
 
+/** Returns the version of `previousSpec`, which the tasks other than the canaries keep until the gates have passed. */
 export const stableVersionOf = ({ updateProgress, specVersion }: Service): number =>
   updateProgress?.stableVersion ?? specVersion - 1;
 
@@ -40,6 +41,7 @@ export const stableTemplateOf = (service: Service): Template | undefined =>
 export const specsInUse = (service: Service): readonly ServiceSpec[] =>
   isGated(service) && service.previousSpec ? [service.spec, service.previousSpec] : [service.spec];
 
+/** Reports whether two specs create the same tasks, apart from their placement and registry credentials. */
 const isSameVersion = (spec: ServiceSpec, other: ServiceSpec): boolean =>
   !specDifference({ spec }, templateFrom({ id: '', spec: other, specVersion: 0 })).rest;
 
@@ -55,6 +57,7 @@ const isRollingOut = (service: Service): boolean =>
 export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;
   const isSame = isSameVersion(spec, service.spec);
+  // The same tasks are deployed again after their gates have passed, for example by a repeated deploy during the rollout.
   const continues =
     isSame && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
   const retainedPrevious =
@@ -63,6 +66,7 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
     ? withNewerAuth(retainedPrevious, service.spec)
     : service.spec;
   const fields = { spec, previousSpec, updateStatus: undefined };
+  // There is nothing to track without gates, or if the tasks stay the same and no rollout is unfinished.
   if (!hasGates(spec) || (isSame && !continues && retainedPrevious === undefined))
     return { ...fields, updateProgress: undefined };
   const isReturn = !isSame && isSameVersion(spec, fields.previousSpec);
@@ -133,6 +137,8 @@ const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => 
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
   const sized = { ...previousSpec, Mode: spec.Mode };
+  // `scaled` is the last autoscaling step. A previous spec that was scaled to zero must not stop the service. A present count of zero is
+  // kept only if the previous spec can wake from it, and any other autoscaled count only if the previous spec autoscales too.
   const keepsSize =
     isAsleep(previousSpec) ||
     (scaled?.to === 0 ? isAsleep(sized) : scaled !== undefined && scaleRuleOf(previousSpec));

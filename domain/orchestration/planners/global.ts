@@ -42,6 +42,7 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
       }
     }
   }
+  // A global service's slots are keyed by node ID. This deletes the tasks of nodes that have been removed.
   for (const slot of builder.slots.values())
     if (view.node(String(slot.key)) === undefined)
       for (const task of slot.tasks) builder.delete(slot, task);
@@ -51,6 +52,7 @@ export function reconcileGlobal(builder: ServicePlanBuilder): readonly Slot[] {
 /** Returns a warning if no node matches a global service's constraints. That may be a typo, but users also disable services this way. */
 export function unmatchedText(view: View, { spec }: Service): string | undefined {
   const given = spec.TaskTemplate.Placement?.Constraints ?? [];
+  // A release adds `prunedConstraint`, which no node meets, on purpose to stop a service that it is about to remove.
   if (!spec.Mode.Global || given.length === 0 || given.includes(prunedConstraint)) return undefined;
   const constraints = parseConstraints(given);
   for (const node of view.list('node'))
@@ -58,7 +60,7 @@ export function unmatchedText(view: View, { spec }: Service): string | undefined
   return `No node matches ${given.join(' and ')}. Unless that is intended, correct the placement constraints.`;
 }
 
-/** Reports whether a global service belongs on any node, even one that is down. */
+/** Reports whether a global service belongs on any node whose availability is `active`, even one that is down. */
 export function hasEligibleNode(view: View, { spec }: Service): boolean {
   if (!spec.Mode.Global) return false;
   const constraints = parseConstraints(spec.TaskTemplate.Placement?.Constraints ?? []);
@@ -96,7 +98,7 @@ function unneededProxyNodes(
     !canEncrypt(view, node) && (isServed || (isComing && tasksOn(node).length === 0));
 }
 
-/** Keeps what runs on a node whose attributes are unknown. */
+/** Keeps what runs on a node whose stored record is malformed, so that its constraints cannot be checked. */
 function keepUnreadableNode(builder: ServicePlanBuilder, node: Node): void {
   builder.note({ kind: 'slot-unreadable', node: node.id });
   keepOneTask(builder, node);

@@ -19,6 +19,7 @@ const retentionDefault = 5;
 export function pruneHistory(builder: ServicePlanBuilder, slot: Slot): void {
   // In a job's slot, the completed task decides whether the slot is filled again, so that one stays.
   const newest = (isJob(builder.service) && completionOf(slot)) || newestOf(slot);
+  // The donor is the task whose anonymous volumes a successor will take over.
   const donor = retainedDonor(builder.view, builder.service, slot.tasks);
   const isDisposable = (task: Task): boolean =>
     task !== newest && task !== donor && !isWanted(task.desired);
@@ -28,7 +29,7 @@ export function pruneHistory(builder: ServicePlanBuilder, slot: Slot): void {
   }
   const remaining = slot.tasks.filter((task) => task.desired !== 'remove');
   const limit = retention(builder);
-  // The update's delay counts from the end of its step.
+  // The task that the running update has created in this slot stays, because `--update-delay` is counted from it.
   const step = isActive(builder.service) ? stepOf(builder, slot) : undefined;
   const ended = remaining.filter(
     (task) => isDisposable(task) && task !== step && isOver(builder.view, task),

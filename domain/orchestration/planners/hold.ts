@@ -27,8 +27,12 @@ import { isActive, updateVersionOf } from './update-state.ts';
 
 /** Why and until when a task stays on a node that is down. */
 export interface Hold {
+  /**
+   * During the grace period, this is why the node is absent. Afterwards, `volume` means that the task's data is there, `writer` that it
+   * may still write to shared storage, and `only-node` that no other node can run it.
+   */
   readonly reason: Absence['reason'] | 'volume' | 'writer' | 'only-node';
-  /** When the hold ends, ms. A grace period lasts until the node's plan has recorded its end: events and credentials follow the log. */
+  /** When the hold ends, ms. A grace period outlasts this time until `planNode` has stored its end, so that all readers agree on it. */
   readonly until: number;
   /** The error that a stranded task shows. */
   readonly err?: string;
@@ -110,6 +114,10 @@ const graceMsOf = (view: View, service: Service | undefined): number =>
 const shortGraceMsOf = (view: View, service: Service | undefined): number =>
   Math.min(graceMsOf(view, service), limits.outageGraceMs);
 
+/**
+ * Returns the hold of a task in its grace period. It ends at the later of two times: the end of the node's own absence period, for example
+ * for a stopped daemon, and the end of the service's `natswarm.outage.grace`, which counts only if the node has been silent.
+ */
 function graceOf(view: View, node: Node, task: Task): Hold {
   const { reason = 'silent', until = 0, graceFrom = -Infinity } = absenceOf(node) ?? {};
   const service = view.service(task.serviceId);
@@ -142,6 +150,7 @@ function holdsUpUpdate(service: Service, node: Node, task: Task): boolean {
 /** Reports whether an update or a deploy waits for this job. A job with its own grace label does not count, and may delay them long. */
 const isAwaitedJob = (view: View, job: Service): boolean =>
   isJob(job) &&
+  // Only one-off jobs have a digest, and nothing waits for those.
   job.jobDigest === undefined &&
   outageGraceIn(job.spec.Labels) === undefined &&
   ([...view.list('service')].some((one) => one.updateProgress?.job?.id === job.id) ||
@@ -149,6 +158,10 @@ const isAwaitedJob = (view: View, job: Service): boolean =>
       ({ stack, work }) => work && stack === stackOf(job.spec.Labels),
     ));
 
+/**
+ * Returns a hold if the task's data is on the node. A pinned volume or host path keeps the task there indefinitely. A volume that only
+ * prefers the node keeps it while the node is expected back, and does not keep a backup task.
+ */
 function volumeHold(view: View, node: Node, task: Task, main: Task, now: number): Hold | undefined {
   const claims = [...new Set([task, main])].flatMap((one) => localClaimsOf(view, one));
   const claim = claims.find(({ isPinned }) => isPinned) ?? claims[0];
@@ -190,6 +203,7 @@ function onlyNodeHold(
   let until = Number.POSITIVE_INFINITY;
   for (const other of isGlobal(service) ? [] : view.list('node')) {
     if (!matches(other) || !isSchedulable(other)) continue;
+    // If the successor fits somewhere, there is no hold. Otherwise the hold lasts until the next time that this may have changed.
     if (isUsable(other) && places.claim(service, task, isUsable)) return undefined;
     until = Math.min(until, isUsable(other) ? now + fitCheckMs : usableAt(other));
   }

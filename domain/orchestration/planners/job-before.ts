@@ -25,7 +25,11 @@ function jobOf({ view, service }: ServicePlanBuilder) {
   return { name, job: found !== undefined && isJob(found) ? found : undefined };
 }
 
-/** Reports whether the update may proceed because its pre-update job has succeeded, or it has none. Starts the job when it is due. */
+/**
+ * Reports whether the update may proceed because its pre-update job (`natswarm.update.before`) has succeeded, or it has none. Starts the
+ * job when it is due.
+ * @param count the number of tasks to report as waiting
+ */
 export function advanceJobBefore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress, updateStatus } = service;
@@ -64,6 +68,7 @@ function begin(builder: ServicePlanBuilder, job: Service): void {
   if (progress === undefined) return;
   const isInProgress = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
   const run = isInProgress ? jobRunOf(job) : job.specVersion + 1;
+  // Each new version of a job is a run. Scheduled jobs, and others with a `runVersion`, run only when that is advanced too.
   if (!isInProgress)
     builder.patchOther(job.id, {
       specVersion: run,

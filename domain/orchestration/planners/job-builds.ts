@@ -19,6 +19,7 @@ const containerOf = ({ spec }: Service): ContainerSpec => spec.TaskTemplate.Cont
 const templatesIn = (view: View): readonly Service[] =>
   [...view.list('service')].filter(({ spec }) => isJobTemplate(spec));
 
+/** Returns the record that the template's build is gone, unless the template has got another image since. */
 export const missingBuildOf = (template: Service): MissingBuild | undefined =>
   template.missingBuild?.image === imageOfService(template) ? template.missingBuild : undefined;
 
@@ -49,6 +50,7 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
       return missingBuildOf(template)
         ? []
         : [patchOf('service', template.id, { missingBuild: { image, since: now } })];
+    // A build that was recorded as gone stays so until a node reports it again.
     const isMissing = state === undefined && missingBuildOf(template) !== undefined;
     if (isMissing) return [];
     const lacking = outdatedJobsOf(view, template).filter(

@@ -22,6 +22,7 @@ type Verdict = Omit<JobEnd, 'run' | 'at'>;
 /** Returns when a finished job is removed, ms, or `Infinity` if it is not. */
 export function expiryOf(job: Service): number {
   const end = jobEndOf(job);
+  // Scheduled jobs and those of a stack file are never removed. A `jobDigest` marks a one-off job, which no stack file has.
   if (end === undefined || removalObstacle(job.spec, job.jobDigest !== undefined)) return Infinity;
   return end.at + (jobDurationIn(job.spec.Labels, 'retain') ?? Infinity);
 }
@@ -48,8 +49,8 @@ const printableCause = (cause: string): string =>
   printableLine(cause.slice(0, limits.clientEventTextMax));
 
 /**
- * Returns the cause to record. A dispatched job gets only a summary, because the engine's errors quote images, paths and commands,
- * which the caller of a template may not see.
+ * Returns the cause to record. A job that was dispatched from a job template gets only a summary, because the engine's errors quote
+ * images, paths and commands, which the template's caller is not permitted to see.
  */
 function causeFor(
   { service, view }: ServicePlanBuilder,
@@ -71,6 +72,7 @@ export function cancellationOf(view: View, job: Service, at: number): JobEnd {
   return { run: jobRunOf(job), at, outcome, cause: 'cancelled', isCancelled: true };
 }
 
+/** Returns the run's outcome once every slot has completed or will not be restarted, or undefined while the run continues. */
 function verdictOfTasks(builder: ServicePlanBuilder): Verdict | undefined {
   const { service, slots, view } = builder;
   const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;
@@ -116,6 +118,7 @@ function lossOf(view: View, { nodeId, displaced }: Task): string {
   return node.spec.Availability === 'drain' ? `${name} was drained` : `${name} stopped its task`;
 }
 
+/** Returns the run's outcome if `natswarm.job.timeout` has expired. Otherwise it requests a new plan for that time. */
 function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
   const { spec, executedAt, meta } = builder.service;
   const timeoutMs = jobDurationIn(spec.Labels, 'timeout') ?? Infinity;

@@ -28,6 +28,7 @@ export function reconcileJob(builder: ServicePlanBuilder): void {
     stopFormerRuns(builder);
     return;
   }
+  // There is nothing more to do if a scheduled run has only just begun, if the job has yet to run (run 0), or if it is still queued.
   if (followSchedule(builder) || jobRunOf(builder.service) === 0 || !leaveQueue(builder)) return;
   if (!stopFormerRuns(builder) && builder.slots.size === 0)
     builder.note({ kind: 'earlier-run-stopping' });
@@ -36,7 +37,7 @@ export function reconcileJob(builder: ServicePlanBuilder): void {
   releaseQueuePlace(builder);
 }
 
-/** Starts a dispatched job and its deadline when it is its turn. Returns false while it has to wait. */
+/** Starts a job that was dispatched from a job template, and its deadline, when it is next in the queue. Returns false while it waits. */
 function leaveQueue(builder: ServicePlanBuilder): boolean {
   const { service, view, now } = builder;
   const { dispatch } = service;
@@ -86,6 +87,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     builder.wakeByWall(nextRunAt);
     return false;
   }
+  // While the last run continues, `skip` drops the due run by having the next time computed. Otherwise the due run waits for its end.
   if (schedule.overlap !== 'replace' && isRunInProgress(builder)) {
     if (schedule.overlap === 'skip') builder.patchService({ nextRunAt: undefined });
     return false;
@@ -183,6 +185,7 @@ function fillActiveSlots(
       break;
     }
     const slot = builder.slot(key);
+    // The backup of a database member is only prepared (`ready`), and starts when it is its turn (`member-backups.ts`).
     builder.create(slot, { desired: takesTurns(builder) ? 'ready' : 'complete' });
     active.push(slot);
   }

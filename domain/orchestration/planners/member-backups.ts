@@ -49,6 +49,7 @@ export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean 
   if (task.status.state !== 'ready') return false;
   const { view, now } = builder;
   const volumes = volumesSavedBy(task.spec);
+  // These are the database's other members that are not up, and that the rules above say to wait for.
   const awaited = [...quorumsUsing(view, volumes)]
     .flatMap((quorum) => membersOf(view, quorum, now))
     .filter((member) => !isUp(member) && !usesAnyOf(view, member, volumes))

@@ -26,6 +26,7 @@ export function servicesAffectedByMembers(
   const leaving = applied.flatMap(({ kind, before, after }) =>
     kind === 'service' && quorumOf(before?.spec) !== undefined ? (after ?? []) : [],
   );
+  // This goes from the services to their replicas, to the volumes that these use, and to the backup jobs of those volumes.
   const backups = [...members, ...leaving]
     .flatMap(claimantsOf)
     .flatMap((slot) => ownClaimsOf(view, slot))

@@ -41,6 +41,7 @@ export function membersInTurn(
   const members = membersOfPlan(builder, slots);
   const isFailing = members.some((member) => failsWithNewest(builder, member));
   const running = new Set(members.flatMap(({ slot, isRunning }) => (isRunning ? slot : [])));
+  // While the new version fails on some member, even a stopped member gets it only if its old version is not worth keeping.
   const stopped = waiting.filter(
     (slot) => !running.has(slot) && (!isFailing || needsRepair(builder, slot)),
   );
@@ -51,6 +52,7 @@ export function membersInTurn(
   const mayGoFirst = (member: AwaitedMember): boolean =>
     isUnhealthy(builder, member) &&
     (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
+  // The first choice is a slot whose peers are all up. The second is an unhealthy one that need not wait for the others.
   const next =
     waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
     waiting.find((slot) => missing.some((member) => member.slot === slot && mayGoFirst(member)));
@@ -116,7 +118,7 @@ function probationOf(
     builder.wake(now + monitorMs - health.forMs);
     return `is monitored for ${monitorMs / 1_000} s`;
   }
-  // a service's own gates are in its plan
+  // Another service's canary must first pass its gates: the wait and the URL check. `canaries.ts` handles this service's own canaries.
   const isCanary = service.id !== own.id && isTesting(service, specVersion);
   return isCanary ? 'has yet to pass its gates' : undefined;
 }

@@ -49,7 +49,8 @@ export function isForcedRestart({ service }: ServicePlanBuilder, slot: Slot): bo
   const { ForceUpdate } = spec.TaskTemplate;
   const task = currentIn(slot);
   if (task === undefined || task.spec.ForceUpdate === ForceUpdate) return false;
-  // the docker CLI reorders and completes the template that it sends back, which only the first comparison ignores
+  // The first comparison covers the task template, and ignores how the docker CLI reorders and completes it. The second covers the
+  // ports and the bus permissions, which are outside the template.
   return (
     isSameApartFromCount(spec, { ...spec, TaskTemplate: { ...task.spec, ForceUpdate } }) &&
     !specDifference(service, { ...task, spec: spec.TaskTemplate }).rest

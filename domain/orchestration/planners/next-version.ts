@@ -56,8 +56,9 @@ export const isSameApartFromCount = (spec: ServiceSpec, other: ServiceSpec): boo
   sameData(withoutCount(spec), withoutCount(other));
 
 /**
- * Reports whether an update only adjusts the job's present run, instead of starting a new one. Unless it is a one-off job, it still
- * runs again as in Swarm if nothing has changed, or if it belongs to a stack, whose deploy expects that.
+ * Reports whether an update only changes `presentRunLabels`, and so adjusts the job's present run instead of starting a new one.
+ * As in Swarm, the job still runs again if nothing has changed, or if it belongs to a stack, whose deploy expects that. A one-off job,
+ * which has a `jobDigest`, does not.
  */
 export function keepsRun(job: Service, spec: ServiceSpec): boolean {
   const isRepeat = stackOf(spec.Labels) !== undefined || sameData(spec.Labels, job.spec.Labels);
@@ -76,7 +77,8 @@ export function keepsRun(job: Service, spec: ServiceSpec): boolean {
 
 /**
  * Returns the service fields that decide whether a new spec starts a run of a job. A job runs when it is created or changed. One with
- * a schedule runs only at its times, or by force. A template never runs.
+ * a schedule runs only at its times, or with `--force`. A template never runs.
+ * `runVersion` is the spec version with which the present run began. 0 means no run, and without it each new version is a run.
  * @param before the present service; undefined for a new one
  */
 export function runFields(spec: ServiceSpec, before: Service | undefined, now: number) {

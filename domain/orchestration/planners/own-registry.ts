@@ -37,7 +37,7 @@ export function awaitsRegistry(builder: ServicePlanBuilder, count: number): bool
   if (registry === undefined) return false;
   const lacksCertificate = domain !== undefined && !view.get('domain', domain)?.certificate;
   const waitMs = lacksCertificate ? registryTimeMs.certificate : registryTimeMs.listen;
-  // A registry that was running already has got its port or route only with this update.
+  // The wait counts from the later of the registry's start and the update's, because a running registry may only now get its port or route.
   const startedAt = service.updateStatus?.startedAt ?? now;
   const isReady = runningTasksOf(view, registryId).some(
     ({ runningAt = 0 }) => now - Math.max(runningAt, startedAt) >= waitMs,

@@ -31,9 +31,12 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
   const node = view.node(nodeId);
   if (node === undefined)
     return orphan(view, nodeId, ctx, 'Task belonged to a node that has been deleted');
+  // `heldUntil` is set while the node is down and some of its tasks are still in their grace period.
   if (node.heldUntil !== undefined) return planGrace(view, node, ctx.now, mayBeBack);
+  // A node that was refused because its natswarm is too old loses that mark once it stops trying to connect.
   if (ctx.now >= refusalEnd(node))
     return { changes: [patchNode(nodeId, { refusedAt: undefined })], wakeAt: ctx.now };
+  // `restUntil` is the end of a flapping node's cooldown, during which the scheduler prefers other nodes.
   const until = node.restUntil ?? Number.POSITIVE_INFINITY;
   if (ctx.now >= until) return { changes: [endFlapCooldown(node)], wakeAt: ctx.now };
   const plan = planWithoutGrace(view, node, ctx);
@@ -41,7 +44,10 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
 }
 
-/** Records which tasks are lost, and when the next one will be. With the last one, the node is given up. */
+/**
+ * Records the tasks whose grace period has ended as lost, so that they may be replaced, and when the next period ends. After the last one,
+ * the node is "given up", which means that all of its tasks count as lost.
+ */
 function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Plan {
   const absence = absenceOf(node);
   const givenUp = { changes: [nodeGivenUp(node)], wakeAt: now };

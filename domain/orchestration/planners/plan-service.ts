@@ -28,18 +28,22 @@ import { countUpdateFailures } from './update-failure.ts';
 export function planService(view: View, serviceId: string, ctx: Context): Plan {
   const service = view.service(serviceId);
   if (service === undefined) return planRemoved(view, serviceId, ctx);
+  // A finished job is removed when its `natswarm.job.retain` time is over.
   if (expiryOf(service) <= ctx.now)
     return { changes: [{ op: 'delete', kind: 'service', id: serviceId }], wakeAt: ctx.now };
   const builder = new ServicePlanBuilder(view, service, ctx);
+  // If the failures do not fit into one plan, the next plan counts the rest before anything is restarted.
   if (!countUpdateFailures(builder)) {
     builder.wake(ctx.now);
     return builder.plan();
   }
+  // These stop an update whose pre-update job has failed, or whose URL check has timed out.
   stopUnprepared(builder);
   stopUnchecked(builder);
   if (isJob(service)) reconcileJob(builder);
   else reconcileAndUpdate(builder);
   for (const slot of builder.slots.values()) {
+    // Such a slot has no replacement waiting to start, and no history to prune.
     if (slot.tasks.length === 1 && slot.tasks[0]?.desired === 'running') continue;
     promote(builder, slot);
     pruneHistory(builder, slot);

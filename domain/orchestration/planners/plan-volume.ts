@@ -7,7 +7,7 @@ import { isWanted } from '../../common/task-state.ts';
 import { rejection } from './plan-node.ts';
 
 /**
- * Plans on which nodes a volume must be: where tasks use it, and no longer where none does. A volume of scope `single` leaves its
+ * Plans where a CSI volume is published (attached): only on the nodes whose tasks use it. A volume of scope `single` leaves its
  * node completely before it comes to another one. Tasks of a drained volume are rejected, as in Swarm. A plan on its own result
  * changes nothing.
  */

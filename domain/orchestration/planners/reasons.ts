@@ -24,7 +24,7 @@ export function serviceReasons(view: View, serviceId: string, now: number): read
   const { changes, reasons = [] } = planService(view, serviceId, { now, newId: () => 'none' });
   const waiting = new ReasonCounts();
   const tasks = [...view.tasksOfService(serviceId)];
-  // only its tasks show how many a global service should have
+  // A global service has no replica count, so without this reason a new one with no tasks would look complete.
   const isNew = tasks.length === 0 && changes.length > 0;
   for (const { status } of tasks) {
     const kind = waitKindByState[status.state];

@@ -53,6 +53,7 @@ function addSlots(builder: ServicePlanBuilder, count: number): readonly Slot[] {
       break;
     }
     const slot = builder.slot(key);
+    // The task is only prepared (`ready`) while an old task of the slot may still write to shared storage.
     const desired = writerWaitIn(builder.view, slot) ? 'ready' : 'running';
     builder.create(slot, { desired }, heldTemplate(builder, slot));
     made.push(slot);
@@ -67,6 +68,7 @@ function addSlots(builder: ServicePlanBuilder, count: number): readonly Slot[] {
  */
 function surplusSlots(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
   const perNode = new Map<string, number>();
+  // A slot's `place` is its position among the service's tasks on its node. The slots with the highest places are removed.
   const ranked = slots.toSorted(runningThenLower(view)).map((slot) => {
     const wanted = wantedOf(slot);
     const task = wanted.length === 0 ? newestOf(slot) : wanted[0];

@@ -31,8 +31,10 @@ type ReplacementCause = 'dead' | 'lost';
 function replacementCauseOf(builder: ServicePlanBuilder, task: Task): ReplacementCause | undefined {
   if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
   if (isEvicted(builder, task)) return 'lost';
+  // A "stranded" task stays on its node although that is down, for example because its volume is there (`hold.ts`).
   if (!losesNode(builder, task) || strands(holdOf(builder.view, task, builder.now, builder.places)))
     return undefined;
+  // A sidecar leaves only when its owner does. A start-first task on a drained node is moved by an update instead.
   return task.owner !== undefined || staysUntilReplaced(builder, task) ? undefined : 'lost';
 }
 
@@ -50,6 +52,7 @@ export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task
   const { err, until = 0 } = hold ?? {};
   const isStranded = strands(hold);
   if (isStranded) builder.wake(until);
+  // Nothing is written if the task already has the right mark and error.
   if (isStranded ? task.isStranded && err === task.status.err : !task.isStranded) return;
   const status = compact({ ...task.status, err });
   builder.patch(slot, task, { isStranded, status, ...(isStranded && { strandedAt: builder.now }) });
@@ -76,6 +79,7 @@ export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
 export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
   for (const task of wantedOf(slot)) markStranded(builder, slot, task);
   const wanted = wantedOf(slot);
+  // `current` is the slot's task with the present spec, and `old` the one that an update has yet to replace. Either may be absent.
   const current = retainBest(
     builder,
     slot,
@@ -113,6 +117,7 @@ function retainBest(
   return best;
 }
 
+/** Shuts down a task that has ended or lost its node, and creates its successor if the restart policy allows it. */
 function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
   const waits = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
   if (endedItself(task) && waits > builder.now && !isOvertaken(builder, slot, task)) {
@@ -130,6 +135,7 @@ function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
 function revive(builder: ServicePlanBuilder, slot: Slot): void {
   const last = newestOf(slot);
   if (last === undefined) return;
+  // A rollback revives a task that already has the restored spec, even if its restart policy has given up.
   const rerun =
     builder.service.updateStatus?.state === 'rollback_started' &&
     last.specVersion !== builder.service.specVersion;
@@ -154,11 +160,14 @@ function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
 /** Reports whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
 function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
   const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
+  // `hasFailedForGood` applies to a backup whose failure a retry would only repeat.
   if (task.isCancelled || hasFailedForGood(task)) return false;
   // a one-off job runs at most once, even if it is preempted
   if (Condition === 'none' && builder.service.jobDigest !== undefined) return false;
+  // A task that was stopped by a preemption, or with its sidecar's owner, is replaced whatever the policy says.
   if ((task.displaced || task.owner) && !endedItself(task)) return true;
   if (Condition === 'none') return false;
+  // With `natswarm.restart=unless-done`, a task that has exited with code 0 is not restarted.
   if (hasFinished(task)) return false;
   // a task that may have finished its work on a volume during an outage must not do it twice
   if (Condition === 'on-failure' && task.status.state === 'complete')
@@ -178,6 +187,7 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const held = oldTemplateAfter(builder, slot, last);
   const sameVersion = held !== undefined || builder.isCurrent(last);
   const updated = isOvertaken(builder, slot, last);
+  // The update's own task was stopped before it ever ran, so its successor continues that step of the update.
   const unfinished =
     held === undefined &&
     updateVersionOf(last) === service.specVersion &&
@@ -229,7 +239,10 @@ const startAfterEnd = (last: Task, now: number): number =>
     Math.max(last.meta.createdAt, last.startAfter ?? 0) + limits.restartIntervalMsMin,
   );
 
-/** Starts replacements whose delay is over and whose predecessor has stopped. */
+/**
+ * Starts replacements whose delay is over and whose predecessor has stopped. Until then their desired state is `ready`, in which a node
+ * only prepares them.
+ */
 export function promote(builder: ServicePlanBuilder, slot: Slot): void {
   for (const task of slot.tasks.filter(isStopping)) markOldWriter(builder, slot, task);
   // During a start-first update, a waiting task starts only if the newer one, which already runs, fails.

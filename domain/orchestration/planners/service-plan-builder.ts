@@ -38,6 +38,7 @@ export class ServicePlanBuilder {
   readonly slots: Map<SlotKey, Slot>;
   /** The tasks of a job's earlier runs, by slot. */
   readonly formerRuns: ReadonlyMap<SlotKey, Slot>;
+  /** The capacity that this plan has promised to the successors of tasks on nodes that are down. */
   readonly places: SuccessorPlaces;
   readonly #newId: () => string;
   readonly #reasons = new ReasonCounts();
@@ -137,6 +138,7 @@ export class ServicePlanBuilder {
 
   /** Adds a `newTask` to the slot. */
   create(slot: Slot, extras: TaskExtras, template?: Template): Task {
+    // A successor may have to wait for the rebooting node with its data, and may inherit the resources reserved for its predecessor.
     const awaitedNodeId = nodeToAwait(this.view, this.#service, slot.tasks.at(-1));
     const oldReservation = reservationAfter(this.view, this.#service, newestOf(slot), this.now);
     const all = {
@@ -182,7 +184,7 @@ export class ServicePlanBuilder {
     });
   }
 
-  /** Deletes the task, as soon as it cannot run. */
+  /** Deletes the task if nothing of it runs. Otherwise it tells the node to stop it, and a later plan deletes it. */
   remove(slot: Slot, task: Task): void {
     if (isOver(this.view, task)) this.delete(slot, task);
     else if (task.desired !== 'remove') this.patch(slot, task, { desired: 'remove' });

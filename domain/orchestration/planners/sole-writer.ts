@@ -1,6 +1,6 @@
 /**
  * A container keeps running when its daemon is killed or stopped. If it is a service's only replica and writes to shared storage, a
- * successor on another node would be a second writer. These rules prevent that:
+ * successor on another node would be a second writer. So the task is probed over its networks from other tasks, and these rules apply:
  *
  * - The task stays, and no successor starts, until the probes have failed. So a new leader or a short grace period cannot outrun them.
  * - A task that has responded in this outage counts as stopped only after it has been silent for the default grace period.
@@ -84,11 +84,13 @@ const isPinnedToItsNode = (view: View, task: Task): boolean =>
 /** Reports whether the task was started on a node that has since fallen silent, and must not run twice. */
 function isSoleWriter(view: View, task: Task): boolean {
   const node = view.node(task.nodeId);
+// A node is silent if it is down because its daemon sends no heartbeats.
   if (node === undefined || !isSilent(node) || absenceOf(node) === undefined) return false;
   if (node.spec.Availability === 'drain') return false;
   if (task.status.state !== 'starting' && task.status.state !== 'running') return false;
   const service = view.service(task.serviceId);
   if (service === undefined) return false;
+  // A task that has responded as the only replica remains the sole writer, even if the service has been scaled since.
   if (service.spec.Mode.Replicated?.Replicas !== 1 && probeResultOf(view, task) !== 'responded')
     return false;
   if (service.spec.UpdateConfig?.Order === 'start-first') return false;
@@ -179,6 +181,7 @@ export function writersProbed(
   const absence = node && absenceOf(node);
   if (absence === undefined || absence.since !== absenceOf(probed)?.since) return [];
   const known = absence.writers ?? {};
+  // A writer counts as running if it responds now, or if it has responded before and has been silent for less than the grace period.
   const verdicts = [...silentMs].map(([id, ms]): [string, boolean] => [
     id,
     ms === undefined || (known[id] === true && ms < limits.outageGraceMs),

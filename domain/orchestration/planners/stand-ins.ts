@@ -90,9 +90,11 @@ function blocksUpdate(
   if (outdated === undefined) return false;
   const { nodeId } = outdated;
   const all = [...view.tasksOfNode(nodeId)];
+  // These tasks would remain on the node without the higher slots.
   const others = all.filter(
     ({ id }) => !higher.some(({ tasks }) => tasks.some((t) => t.id === id)),
   );
+  // A waiting task counts only if it could use this node: it is not pinned, or it is pinned here.
   return waiting
     .filter(
       (task) => !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined,

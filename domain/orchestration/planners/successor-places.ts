@@ -54,11 +54,13 @@ export class SuccessorPlaces {
     const dependsOnLoad =
       !isEmpty(loadOf(successor).needs) || successor.spec.Placement?.MaxReplicas;
     const mayPreempt = preemptionTest(successor, view);
+    // Rivals are the tasks whose capacity the successor cannot get. They matter only if it reserves something, or has a per-node limit.
     const rivals = dependsOnLoad
       ? [...view.list('task')].filter((one) => !isLeaving(one) && !mayPreempt(one))
       : [];
     const nodes = loadedNodes(view, rivals);
-    // the plans of other lost tasks may have counted on the same places
+    // The plans of other lost tasks may have counted on the same capacity, so their successors are placed first: on their preassigned
+    // node, or on any if their node ID is ''.
     for (const one of rivals.filter(isNewSuccessor))
       place({ successor: one, filters: filtersFor(one, view), nodes }, ({ id }) =>
         [id, ''].includes(one.nodeId),

@@ -14,7 +14,7 @@ export interface DueCheck {
   readonly serviceId: string;
   readonly specVersion: number;
   readonly check: UpdateCheck;
-  /** The new tasks that request the address: one is enough for an address with a host. */
+  /** The new tasks from which the URL is requested. One is enough if the URL names a host, rather than each task's own port. */
   readonly tasks: readonly Task[];
 }
 

@@ -29,6 +29,7 @@ export function rolloutOf(service: Service): Rollout {
   const monitorMs = (monitorNs > 0 ? monitorNs : monitorNsDefault) / nsPerMs;
   return {
     delayMs,
+    // As in Swarm, monitoring outlasts the delay between two batches.
     monitorMs: delayMs >= monitorMs ? delayMs + 1_000 : monitorMs,
     action: config?.FailureAction ?? 'pause',
     failureRatioMax: config?.MaxFailureRatio ?? 0,

@@ -24,12 +24,16 @@ import { hasFailedForGood, isStepPending, nodeWaitOf, ranAt, stepOf } from './up
 /**
  * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
  * `runningAt`) and in the service (`updateStatus`, `updateProgress`), so any leader can continue them.
+ *
+ * A "step" is the task that an update has created in a slot. A "steady" slot has one task that needs no restart or update. "Gates" are the
+ * pre-update job, the canaries and the URL check, which must pass before the other slots are updated.
  */
 
 /** Starts the update that a new spec requires. The command that set the spec has cleared the status. */
 export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[]): void {
   const { service } = builder;
   const { updateProgress: progress, updateStatus } = service;
+  // Only a new update continues here, or an active one whose slots are not counted yet, such as a rollback that has just begun.
   if (updateStatus !== undefined && (!isActive(service) || (progress?.total ?? 0) > 0)) return;
   const concerned = new Set(
     slots.filter((slot) => needsUpdate(builder, slot) || isHalfway(builder, slot)),
@@ -46,7 +50,7 @@ export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[])
 
 /**
  * Updates the next slots, as parallelism and delay allow, and completes the update after the last one.
- * @param open the slots that are not steady
+ * @param unsteadySlots the slots that are not steady
  */
 export function advanceUpdate(
   builder: ServicePlanBuilder,
@@ -61,6 +65,7 @@ export function advanceUpdate(
     finishStep(builder, slot, startFirst);
   }
   if (isPaused(builder.service)) return builder.note({ kind: 'update-paused' });
+  // The slots that are due split into those whose step an earlier update has begun, and fresh ones. Only the fresh ones wait for gates.
   const begun: Slot[] = [];
   const fresh: Slot[] = [];
   const due = new Set(
@@ -77,6 +82,7 @@ export function advanceUpdate(
     mayTakeMore(builder, Math.max(1, fresh.length));
   const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst(builder))) : [];
   const waiting = [...begun.sort(downFirst(builder)), ...next];
+  // The members of a replicated database take turns by their own rule, instead of `--update-parallelism`.
   const inTurn = isMemberSpec(builder.service.spec)
     ? membersInTurn(builder, slots, waiting)
     : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busy));
@@ -227,6 +233,7 @@ function completeInTime(
   if (isGated(builder.service)) return;
   const hasSteps = builder.service.updateProgress !== undefined;
   const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
+  // A task holds up the end if it is outdated, or has yet to run for the first time. One that is being restarted does not.
   const isOpen = (task: Task): boolean =>
     builder.isDirty(task) || (hasSteps && isStepPending(task) && task.restarts === undefined);
   if (steps.some(isStepPending)) return builder.note({ kind: 'update-starting' });

@@ -74,6 +74,7 @@ export function stepDone(
   const isCreated = step.do === 'create' && volume.info === undefined;
   if (!isCreated && !isDue(volume, step)) return [];
   if (step.do === 'remove' && info === undefined) return [{ op: 'delete', kind: 'volume', id }];
+  // A removal that returns `info` has found a volume that is still to be deleted, so that is recorded as after a creation.
   if (step.do === 'create' || step.do === 'remove')
     return info === undefined
       ? []
@@ -110,4 +111,5 @@ export function stepFailed(
 export const isSameStep = (a: VolumeStep, b: VolumeStep): boolean =>
   a.do === b.do && nodeOfStep(a) === nodeOfStep(b);
 
+/** Returns the ID of the step's node, or '' for a step that concerns the whole volume. */
 export const nodeOfStep = (step: VolumeStep): string => ('nodeId' in step ? step.nodeId : '');

@@ -62,6 +62,7 @@ export function notRunningSince({ tasks }: Slot): number {
 /** Reports whether a job's slot is still within its `MaxAttempts`. With a `Window`, a job can be retried beyond that, even for ever. */
 export function hasAttempts(slot: Slot): boolean {
   const { run, restarts = 0, spec } = currentIn(slot) ?? {};
+  // Only a job's tasks have a `run`. Without `MaxAttempts`, -1 makes the comparison false.
   return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
 

@@ -62,6 +62,7 @@ export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
 export const endsSeries = (runMs: number, exits: readonly TaskExit[]): boolean =>
   runMs >= failureWindowMs || (runMs >= earlyCrashMs && outlives(runMs, exits));
 
+/** Reports whether an exit counts towards a restart loop: a failure, or a quick clean exit that no long restart delay explains. */
 const isFaultWith = (delayMs: number, { state, ranMs }: TaskExit): boolean =>
   state !== 'complete' || (ranMs < shortRunMs && delayMs < scheduleDelayMs);
 
@@ -92,6 +93,7 @@ export function healthOf(replica: Replica, now: number): Health {
   return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
 }
 
+/** Returns a replica's health from its last reports, as if its node were up. */
 function reportedHealthOf(replica: Replica, now: number): Health {
   const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
   const exits = replica.exits.slice(-failuresMin);
@@ -105,12 +107,14 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   const loop = faults.length < failuresMin || hasRecovered || hasAttempts ? [] : faults;
   if (!isWanted) return { state: 'ended', forMs, loop };
   if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
+  // These are the clean exits since the last fault. A replica that exits and restarts regularly is healthy if its next run is on time.
   const runs = exits.slice(exits.findLastIndex(isFault) + 1);
   // a single clean exit may be that of a server whose node was shut down
   const isRegular = isSchedule || runs.filter(isRecent).length > 1;
   if (runs[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
     return { state: isRunning ? 'up' : 'resting', forMs: now - runs[0].at + runs[0].ranMs, loop };
   if (!isRunning) return { state: 'down', forMs, loop };
+  // After an early crash, the replica is `recovering` until it has run twice as long as the task that crashed.
   const mayCrash =
     faults.length > 0 && end === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
   return { state: mayCrash ? 'recovering' : 'up', forMs, loop };

@@ -1,7 +1,7 @@
 /*
  * The rule for replicated databases: natswarm stops a member only while all other members of its cluster are up.
  *
- * 1. The members are the replicas of the services whose present specs name the cluster. The labels of a task do not matter.
+ * 1. The members are the replicas of the services whose present `natswarm.quorum` label names the cluster. A task's labels do not matter.
  * 2. A member is up if it runs on a live node, is healthy, is not recovering from a crash, and no backup holds it.
  * 3. A member that does not run can be replaced at any time, because that stops nothing.
  * 4. After a leader change or an outage, nobody relies on a member until its node has had the time to report it.
@@ -48,7 +48,7 @@ export const quorumOfTask = (view: View, task: Pick<Task, 'serviceId'>): string 
 export const quorumsOn = (view: View, nodeId: string): ReadonlySet<string> =>
   new Set([...view.tasksOfNode(nodeId)].flatMap((task) => quorumOfTask(view, task) ?? []));
 
-/** Returns the slots that are recorded as the users of these volumes, as `service.slot`. */
+/** Returns the slots that are recorded as the users of these volumes, as `service.slot`. A `home` records which nodes have a volume. */
 const usersOf = (view: View, volumes: readonly string[]): readonly string[] =>
   volumes.flatMap((name) => homesOf(view.get('home', name))).flatMap(({ users }) => users);
 
@@ -126,7 +126,9 @@ export function membersIn(
  * finds out what a reboot has done to its containers.
  */
 function reportDueAtOf(node: Node | undefined, task: Task | undefined): number {
+  // The node has not opened a session with the present leader yet.
   if (node?.isUnheard) return Infinity;
+  // Only a task that was running before the node last connected can have exited unnoticed.
   const helloAt = Math.max(node?.heardAt ?? 0, node?.backAt ?? 0);
   return (task?.runningAt ?? Infinity) < helloAt ? helloAt + limits.findingMs : 0;
 }
@@ -183,7 +185,7 @@ export const absenceText = (members: readonly QuorumMember[]): string =>
 /**
  * Explains why an operation may not stop some members now; undefined if it may.
  * @param stops whether the operation stops this member. Those that it stops together do not wait for each other.
- * @param isLastCheck the stop would follow at once, so reports that are due must have arrived. An earlier check would refuse for them.
+ * @param isLastCheck the stop follows at once, so a member whose node has yet to report on it counts as not up. Earlier checks ignore that.
  */
 export function stopObstacle(
   view: View,

@@ -47,7 +47,7 @@ import { volumesFrom } from './volumes-from.ts';
 // Places tasks that must or should run on a particular node: beside their local volumes or bind mounts, or beside the owner of a
 // sidecar. A volume's "home" is the node with its data. A "donor" is an earlier task whose anonymous volumes a new one takes over.
 
-/** How long a new service waits for its volume peers to exist, ms. A deploy creates its services one by one. */
+/** How long a new service waits for its volume peers (`natswarm.volumes.with`) to exist, ms. A deploy creates its services one by one. */
 const peersWaitMs = 30_000;
 
 /** Where one task may run. */
@@ -60,6 +60,7 @@ export interface Affinity {
   readonly take: (nodeId: string) => Pick<Task, 'owner' | 'volumesFrom'> & Expectations;
 }
 
+/** A volume that the task uses, with its record and the copies that the task may use. There are none if the volume has no node yet. */
 interface Need extends VolumeClaim {
   readonly home: Home;
   readonly copies: readonly VolumeCopy[];
@@ -85,6 +86,7 @@ export const hasAffinity = (view: View, task: Task): boolean =>
  */
 export function anyHasAffinity(view: View, first: Task, ids: readonly string[]): boolean {
   if (followsOtherService(first)) return true;
+  // A global service's task is created with its node, so its own data cannot decide where it runs.
   if (first.nodeId !== '') return false;
   const followsPath = (task: Task | undefined): boolean =>
     awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
@@ -110,7 +112,7 @@ export function affinityOf(
   filters: readonly Filter[],
   now: number,
 ): Affinity | Wait {
-  // The policy is gone with the service, but its homes must outlast it. Its plan is about to remove the task.
+  // A removed service's task must not be placed: without the service's volume policy, that could change its volumes' homes.
   if (view.service(task.serviceId) === undefined && claimsOf(view, task).length > 0)
     return silentWait;
   const owner = ownerFor(view, task);
@@ -150,6 +152,7 @@ export function affinityOf(
     ...nearData,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
+  // The attempts go from all preferences, to all but the peers, to each single one. A filter that is only preferred needs no refusal text.
   const preferences = [
     [...preferred, ...nearPeers(view, homes, task)],
     preferred,
@@ -208,6 +211,7 @@ const isStillWritten = (view: View, { nodeId }: PinnedPath, { serviceId, slot }:
 function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): Wait | undefined {
   const until = (view.service(task.serviceId)?.meta.createdAt ?? 0) + peersWaitMs;
   if (now < until && peersOf(view, task).includes(undefined)) return { ...silentWait, until };
+  // At the limit, a volume without a record cannot get one, so the task would wait for its search forever.
   const isFull = view.count('home') >= limits.volumeHomesMax;
   const unknown = volumesForPlacement(view, task).map((name) => homes.get(name));
   return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
@@ -228,6 +232,7 @@ function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
   return isStopping ? silentWait : undefined;
 }
 
+/** Returns the task's volumes with their usable copies, or a wait if one is locked, or its node is expected back soon. */
 function volumeNeeds(
   view: View,
   homes: HomeDrafts,
@@ -260,12 +265,14 @@ const isOn = (copies: readonly VolumeCopy[], { id }: Node): boolean =>
 const atHome = ({ name, copies }: Need): Filter =>
   onNode((node) => isOn(copies, node), `volume ${name} is not on`);
 
+/** Returns a filter that refuses the nodes on which the task would mount an outdated copy of the volume. */
 const avoidLeftovers = ({ name, home, isPinned }: Need): Filter =>
   onNode(
     ({ id }) => mayMountOn(home, id, isPinned),
     `an outdated copy of volume ${name} ("natswarm volume prune ${shellWord(name)}") is on`,
   );
 
+/** Returns filters for the nodes on which the task's volume peers could run too, by their constraints and their existing volumes. */
 const nearPeers = (view: View, homes: HomeDrafts, task: Task): readonly Filter[] =>
   peersOf(view, task).flatMap((peer) => {
     if (peer === undefined) return [];
@@ -286,6 +293,7 @@ function ownerFor(view: View, task: Task): Task | Wait | undefined {
   const name = ownerNameOf(task.spec);
   if (name === undefined) return undefined;
   const service = view.serviceByName(name);
+  // 0 means any slot. That applies if the owner's service has no replica with this task's number.
   const slot = task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0) ? task.slot : 0;
   const owner = [...view.tasksOfService(service?.id ?? '')].findLast(
     (other) =>

@@ -59,6 +59,7 @@ export class Balance {
     if (first === undefined) return;
     const { specVersion } = service;
     const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = service.spec;
+    // This stands for a replacement, which would get the service's present spec.
     const next = { ...first, spec, specVersion, serviceLabels, ...(endpoint && { endpoint }) };
     const filters = filtersOf(next, this.#view);
     const ranking = rankingFor(this.#view, next, filters, this.#now, this.#realUse);
@@ -67,11 +68,14 @@ export class Balance {
     for (const task of tasks) {
       const from = this.#nodes.host(task.nodeId);
       if (from === undefined || hasAffinity(this.#view, task)) continue;
+      // With `natswarm.placement=use`, tasks are placed by the measured load of the nodes.
       const use = placement === 'use' ? this.#useOf(task) : undefined;
       if (placement === 'use' && use === undefined) continue;
       const load = loadOf(task);
+      // The task is taken off its node, so that this node competes on equal terms.
       this.#change(from, load, use, -1);
       const best = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences).next().value;
+      // The first nonzero difference decides: the members of the same database on the node, the spread preferences, and then the load.
       const isBetter =
         best !== undefined &&
         !isFlapping(best) &&

@@ -7,7 +7,7 @@ export class Capacity {
   #nanoCpus = 0;
   #memoryBytes = 0;
   #generic = new Map<string, number>();
-  /** Counts each port twice: as `KEY`, and as `KEY@ADDRESS`. */
+  /** The host-mode ports in use. Each is counted as `KEY`, such as `tcp/80`, and as `KEY@ADDRESS`. An empty address means all addresses. */
   readonly #ports = new Map<string, number>();
   #total: { readonly nanoCpus: number; readonly memoryBytes: number } = nothing;
   #totalGeneric: ReadonlyMap<string, number> = new Map();
@@ -52,6 +52,7 @@ export class Capacity {
     );
   }
 
+  /** Reports whether the host-mode ports are free. A port on all addresses conflicts with the same port on any address. */
   hasPorts(needs: Needs): boolean {
     return needs.ports.every(({ key, address }) =>
       address === ''

@@ -43,12 +43,14 @@ export function findPreemptions(
   const priority = priorityOfTask(waiting);
   const mayPreempt = preemptionTest(waiting, view);
   const preemptions: Preemption[] = [];
+  // A preemption cannot help a task that reserves neither resources nor ports.
   if (others.length === filters.length) return [];
   for (const host of hosts) {
     const below = host.usageBelow(priority);
     if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
     if (!others.every((filter) => filter.accepts(host))) continue;
     const preemption = vacancies.withReservationsHeld(host, waiting, (occupants) => {
+      // Stopping an occupant would free nothing, because its resources stay reserved for its replacement.
       const tasks = [...view.tasksOfNode(host.node.id)].filter((one) => !occupants.includes(one));
       return preemptionOn(host, needs, mayPreempt, tasks);
     });
@@ -59,7 +61,10 @@ export function findPreemptions(
   return preemptions.slice(0, count);
 }
 
-/** Returns a test for the tasks that the waiting one may preempt. */
+/**
+ * Returns a test for the tasks that the waiting one may preempt: those of lower priority that would be restarted. The services after
+ * which it starts and the members of replicated databases are exempt.
+ */
 export function preemptionTest(waiting: Task, view: View): (task: Task) => boolean {
   const priority = priorityOfTask(waiting);
   const needed = neededBy(waiting, view);

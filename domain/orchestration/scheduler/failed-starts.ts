@@ -72,6 +72,7 @@ export class FailedStarts {
     const hasJob = (host: LoadedNode): boolean => this.#jobsOn(host, task).length > 0;
     const hostsExcept = (ids: ReadonlySet<string>): readonly LoadedNode[] =>
       [...this.#nodes.hosts()].filter(({ node }) => !ids.has(node.id));
+    // Starts have failed, and no job of the template is on any other node.
     const isStalled = failing.size > 0 && !hostsExcept(failing).some(hasJob);
 
     // A failure on all nodes blames none. They take turns, so that one which has recovered gets a job.
@@ -89,7 +90,8 @@ export class FailedStarts {
     }
     if (nodeIds.size === 0) return undefined;
     if (!hostsExcept(nodeIds).some(hasJob)) return { nodeIds };
-    // That job's place will become free. Otherwise, a broken node would fail the whole queue while the others are full.
+    // Another node has a job whose capacity will become free, so the task waits for it. Otherwise, a broken node would fail the whole
+    // queue while the others are full.
     const filter = onNode(({ id }) => !nodeIds.has(id), 'jobs recently failed to start on');
     return { nodeIds, exclusion: { filter, until } };
   }

@@ -126,7 +126,7 @@ function networks({ spec, addresses = [], serviceId }: Task, view: View): readon
         'missing plugin on',
       ),
     );
-  // in an unencrypted swarm, the proxy's plan decides where it can do without the tunnel
+  // In an unencrypted swarm, the HTTPS proxy is exempt, because `planners/global.ts` decides where it may run without WireGuard.
   const needsTunnel = encryptsTraffic(view)
     ? specs.some(isOverlay)
     : specs.some(isEncrypted) && serviceId !== proxyServiceOf(view)?.id;
@@ -145,6 +145,7 @@ export const onNode = (accepts: (node: Node) => boolean, refusal: string): Filte
   explain: (count) => `${refusal} ${nodes(count)}`,
 });
 
+/** Returns a filter that refuses all nodes if the swarm is a drill, a test restore from backups, and the task could reach real data. */
 function drill({ spec }: Task, view: View): readonly Filter[] {
   const refusal = isDrill(view) && drillRefusal(view, spec);
   return refusal ? [{ accepts: () => false, explain: () => refusal }] : [];
@@ -208,6 +209,7 @@ function boundAddresses({ spec, endpoint }: Task, view: View): readonly Filter[]
 /** Returns a hint for a refusal if the slot's own old task is in the way, or ''. Only a start-first update leaves that task running. */
 function orderAdvice(task: Task, view: View, isInWay = (_old: Task): boolean => true): string {
   for (const old of task.byUpdate ? view.tasksOfService(task.serviceId) : []) {
+    // All tasks of a global service have slot 0, so the node identifies their replica.
     const isOld = old.slot === task.slot && (task.slot > 0 || old.nodeId === task.nodeId);
     if (isOld && old.status.state === 'running' && old.desired === 'running' && isInWay(old))
       return ': with start-first, the old task keeps its place until the new one runs; use the order stop-first';

@@ -25,7 +25,7 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
     const slot = isGlobal(job) ? task.nodeId : task.slot;
     const before = ended.get(slot);
     if (task.status.state === 'complete') complete.add(slot);
-    // the first failure decides, although the task is restarted at once
+    // A slot's newest task represents it. Without `MaxAttempts`, its first failed task does, although that is restarted at once.
     else if (before === undefined || attemptsOf(task) > 0 || !hasFailed(before))
       ended.set(slot, task);
   }
@@ -35,7 +35,7 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
   const isInProgress = open.some(({ desired }) => isWanted(desired));
   const isLost = open.some(({ desired }) => !isWanted(desired));
   const total = job.spec.Mode.ReplicatedJob?.TotalCompletions;
-  // a global job is for the nodes that are available
+  // A global job has no total. It is complete when no task is in progress, and at least one has completed.
   if (total === undefined && isInProgress) return { state: 'working' };
   if (complete.size >= (total ?? 1)) return { state: 'complete' };
   return isLost
@@ -45,6 +45,7 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
 
 /** Reports whether the job has completed once: in this run, in an earlier one, or before a rollback brought it back. */
 export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): boolean {
+  // Run 0 without a schedule means that the job is not going to run, as after a rollback or for a template, so nothing waits for it.
   if (jobRunOf(job) === 0 && scheduleOf(job.spec) === undefined) return true;
   for (const { run, status } of view.tasksOfService(job.id))
     if (status.state === 'complete' && run !== jobRunOf(job)) return true;

@@ -61,6 +61,7 @@ export function rankingFor(
 export function preparedNodes(view: View, task: Task): Ranking['prepared'] {
   const stack = stackOf(task.serviceLabels);
   if (!task.byUpdate || !stack || placementOf(task.serviceLabels) === 'use') return undefined;
+  // `likelyNodes` are the nodes that prefetch a release's images. While `fetch` is set, they may not have them yet.
   const found = [...view.where('release', 'stack', stack)]
     .flatMap(({ fetch, likelyNodes = [] }) => (fetch ? [] : likelyNodes))
     .find(({ serviceId }) => serviceId === task.serviceId);
@@ -75,7 +76,10 @@ export type Picker = Generator<LoadedNode, void>;
 
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
-/** Picks hosts, first those that `sparing` accepts. A task takes what is kept for a pinned replica only if no other node has capacity. */
+/**
+ * Picks hosts, first those that `sparingFilters` accept. These refuse the nodes on which the task would take resources that are reserved
+ * for a pinned replica, so it does that only if no other node has capacity.
+ */
 export function* pickSparing(
   set: NodeSet,
   ranking: Ranking,
@@ -138,7 +142,7 @@ type Label = (node: Node) => string;
 export const labelsOf = (preferences: Placement['Preferences']): readonly Label[] =>
   (preferences ?? []).flatMap(({ Spread }) => labelReader(Spread?.SpreadDescriptor ?? '') ?? []);
 
-/** A host with tasks or recent failures of the service. */
+/** A host with its sort keys: its penalty (`penaltyOf`) as `failures`, and its number of the service's tasks. */
 interface Candidate {
   readonly host: LoadedNode;
   readonly failures: number;
@@ -167,6 +171,7 @@ function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
     candidate.tasks += 1;
     yield host;
   }
+  // Every accepted host now has a task of the service or a penalty, so the remaining tasks need the full comparison.
   const heap = new Heap([...seen.values()], compareCandidates);
   for (let best = heap.top; best !== undefined; best = heap.top)
     if (ranking.accepts(best.host)) {

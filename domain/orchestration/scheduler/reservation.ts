@@ -33,6 +33,7 @@ export function highestBlockedPriority(view: View, task: Task, nodeId: string): 
   const paths = pinnedPathsOf(view, task);
   const data = [...pinned.flatMap(({ name }) => homesOf(view.get('home', name))), ...paths];
   const isMember = quorumOfTask(view, task) !== undefined;
+  // A pinned replica belongs where its data is. A database member without pinned data keeps its reservation on any node.
   const belongsHere =
     pinned.length + paths.length > 0 ? data.some((one) => one.nodeId === nodeId) : isMember;
   if (!belongsHere || !constraintsAllow(task, view.node(nodeId))) return undefined;
@@ -50,7 +51,10 @@ export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): nu
   return provenAt(task);
 }
 
-/** Reports whether a waiting task may use what an update has freed of `keeper`'s reservation. The update may have been made for it. */
+/**
+ * Reports whether a waiting task may use the resources that an update has freed by lowering the reservation of `keeper`'s replica (rule 4).
+ * It may if it is newer than that update or is part of an update itself, because the resources may have been freed for it.
+ */
 export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
   // an update also waits for the replicas that it adds
   const isStep =
@@ -68,6 +72,7 @@ export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
 export const capacityExpectedUntil = ({ byUpdate, meta }: Task): number =>
   byUpdate ? meta.createdAt + earlyCrashMs : 0;
 
+/** Returns when the task has "proven itself", ms: it has run for so long that an early crash and a rollback are no longer expected. */
 const provenAt = ({ runningAt = Number.POSITIVE_INFINITY }: Task): number =>
   runningAt + earlyCrashMs;
 
@@ -88,6 +93,7 @@ export function reservationOf(
   if (nodeId === '') return old;
   const { needs } = loadOf(task);
   const since = isTerminal(status.state) ? meta.updatedAt : now;
+  // If no rollback is expected on this node, the replica needs only what its task has. Otherwise it needs the larger of both versions.
   if (old?.nodeId !== nodeId || rollbackExpectedUntil(service, task) <= since)
     return { nodeId, needs, since };
   // a task that has proven itself may stem from an earlier update, whose old reservation no rollback needs

@@ -61,6 +61,7 @@ interface Proposal {
 export class Scheduler {
   readonly #nodes = new NodeSet();
   readonly #waiting = new WaitingTasks();
+  /** The tasks of replicas that keep their resources on a node while they are replaced (`reservation.ts`). */
   readonly #keepers = new Keepers();
   readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
@@ -83,6 +84,7 @@ export class Scheduler {
     this.#index = view.index;
     this.#failedStarts = new FailedStarts(view, this.#nodes);
     for (const node of view.list('node')) this.#put(node);
+    // The starts of job tasks, which have a `run`, are replayed in their order, to rebuild which nodes jobs avoid.
     const ofJobs: Task[] = [];
     for (const task of view.list('task')) {
       this.#observeTask(task.id, undefined, task);
@@ -95,7 +97,7 @@ export class Scheduler {
   /** Applies one transaction of the log. */
   observe(applied: readonly Applied[]): void {
     this.#undoProposals();
-    // A transaction with deletions only does not show its index.
+    // A transaction with deletions only does not show its index. NaN equals no index, so the next pass checks each waiting task.
     this.#index =
       applied.find(({ after }) => after !== undefined)?.after?.meta.version ?? Number.NaN;
     // a transaction may contain the end of a task before its replacement
@@ -123,6 +125,8 @@ export class Scheduler {
     this.#release();
     this.#isAwaiting = false;
     const draft = newPass(view, ctx.now, changesMax, this.#keepers);
+    // The capacity of ended tasks is withheld from groups of lower priority. Groups come by descending priority, so each part is reserved
+    // just before the first such group. Replicas whose reservation `vacancies` keeps anyway are left out.
     const left = [...this.#vacated]
       .flatMap(([id, vacated]) => (draft.vacancies.has(id, vacated.host) ? [] : vacated))
       .sort((a, b) => a.load.priority - b.load.priority);
@@ -138,7 +142,7 @@ export class Scheduler {
     const { homes, changes, vacancies } = draft;
     this.#isKeeping = vacancies.hasRefused;
     const wakeAt = this.#isKeeping ? Math.min(draft.wakeAt, vacancies.endsAt) : draft.wakeAt;
-    // a home is recorded before its first task, also if only a part of the changes is written
+    // A volume's home, the node with its data, is recorded before its first task, in case only a part of the changes is written.
     changes.unshift(...homes.changes());
     return {
       changes,
@@ -170,6 +174,7 @@ export class Scheduler {
       if (group.ids.length === 0) this.#waiting.drop(group);
       const first = ids[0] === undefined ? undefined : draft.view.task(ids[0]);
       if (first === undefined) return;
+      // The tasks may have to wait for the services in their `natswarm.start-after` label.
       const awaited = awaitedBy(first, draft.view);
       if (awaited !== undefined) {
         this.#isAwaiting = true;
@@ -240,6 +245,7 @@ export class Scheduler {
   /** Places a group of interchangeable tasks. If some do not fit, it marks the group as stuck and tries a preemption. */
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
     let done = 0;
+    // A group that was stuck is tried again only if capacity may have become free, or the reason has expired.
     if (
       group.stuck?.capacityVersion !== this.#capacityVersion ||
       draft.now >= (group.stuck.until ?? Infinity)
@@ -276,6 +282,7 @@ export class Scheduler {
       if (isWait(affinity)) {
         this.#isAwaiting = true;
         draft.wakeAt = Math.min(draft.wakeAt, affinity.until ?? draft.wakeAt);
+        // An empty error marks a short, routine wait that users need not see.
         if (affinity.err !== '') explainWait(task.id, affinity.err, draft);
         continue;
       }
@@ -426,7 +433,7 @@ export class Scheduler {
     const host = this.#nodes.host(after.nodeId);
     if (host === undefined) return;
     if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
-    // a task of lower priority that took the place would soon be displaced
+    // A service's task that has ended will be replaced. Its capacity is kept, since a task of lower priority would soon be preempted there.
     if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
       this.#vacated.set(after.id, { host, load: loadOf(before) });
   }

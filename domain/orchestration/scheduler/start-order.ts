@@ -22,7 +22,7 @@ const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
 
 /** Yields the services after which a task starts. */
 function* namedBy(task: Task, view: View): Generator<Dependency> {
-  // a change of the label replaces no task, and must still end a wait
+  // A name counts only if both the task and its service still have it. Removing it from the label replaces no task, but must end the wait.
   const own = view.service(task.serviceId);
   const present = startsAfter(own?.spec.Labels ?? task.serviceLabels);
   const direct = dependenciesIn(task.serviceLabels, view).filter(([name]) =>
@@ -31,7 +31,7 @@ function* namedBy(task: Task, view: View): Generator<Dependency> {
   const isRestart = task.replaces !== undefined && !task.byUpdate;
   const indirect = own && !isRestart ? restoredBehindJobs(own, direct, view) : [];
   for (const [name, service] of [...direct, ...indirect]) {
-    // the cluster needs this member most while the other one is down
+    // Members of one replicated database never wait for each other, because one is needed most while another is down.
     const isPeer = isMemberSpec(own?.spec) && quorumOf(service?.spec) === quorumOf(own?.spec);
     if (!isPeer) yield [name, service];
   }
@@ -50,6 +50,7 @@ function restoredBehindJobs(
   if (startedAt === undefined) return [];
   const reached = new Set(direct.flatMap(([, service]) => service ?? []));
   const restored: Dependency[] = [];
+  // The loop also visits the services that it adds. A service whose task has finished for good counts as a job.
   for (const job of reached) {
     if (!isJob(job) && ![...view.tasksOfService(job.id)].some(hasFinished)) continue;
     for (const [name, service] of dependenciesIn(job.spec.Labels, view)) {

@@ -20,7 +20,10 @@ import {
 } from './reservation.ts';
 import { startedBefore } from './start-order.ts';
 
-/** Resources of a node that are kept for a replica (`reservation.ts`). */
+/**
+ * Resources of a node that are kept for a replica that cannot move, while its task is replaced or a rollback may need them
+ * (`reservation.ts`). They are "kept against" the tasks that may not take them.
+ */
 interface Vacancy {
   /** The replica's present task. */
   readonly task: Task;
@@ -32,7 +35,7 @@ interface Vacancy {
   readonly occupant: Task | undefined;
   /** IDs of the services that must run before it. */
   readonly awaited: ReadonlySet<string>;
-  /** Other tasks have yet to return some of what the replica's present task needs. */
+  /** The node is too full for the replica's present task, but other tasks are expected to free the capacity soon. */
   readonly isOverdrawn?: true;
 }
 
@@ -74,14 +77,17 @@ function reservedNodeOf(task: Task): string | undefined {
   }
   if (isTerminal(status.state)) {
     // the scheduler may run between the end of a task and the plan that replaces it
+    // Only replicated services count: a global service's tasks have slot 0, and a job's have a `run`.
     const awaitsReplacement = slot > 0 && run === undefined;
     return awaitsReplacement ? assigned : undefined;
   }
   if (old === undefined || nodeId === '') return old?.nodeId || undefined;
+  // After an update has lowered the reservation, the difference is kept for a rollback.
   const needsLessNow = !isEmpty(excessOver(old.needs, loadOf(task).needs));
   return needsLessNow ? assigned : undefined;
 }
 
+/** Returns the part of `needs` that `used` does not cover. */
 const excessOver = (needs: Needs, used: Needs): Needs =>
   combined(needs, used, (a, b) => Math.max(0, a - b));
 
@@ -199,6 +205,7 @@ export class Vacancies {
         one.awaited.has(waiting.serviceId) ||
         (!isContested && mayUseFreed(this.#view, waiting, one.task));
       if (!yields) return one;
+      // A replica that yields keeps only what its present task needs, or nothing if the node is too full even for that.
       return one.isOverdrawn ? [] : reduced(one);
     });
   }
@@ -252,6 +259,7 @@ export class Vacancies {
     return granted;
   }
 
+  /** Returns what the replica of this task keeps on the node now, judged by its newest task, or undefined if it keeps nothing. */
   #vacancyOf(keeper: Task, nodeId: string): Vacancy | undefined {
     const view = this.#view;
     const service = view.service(keeper.serviceId);

@@ -14,6 +14,7 @@ import { homeProblem } from '../volume-placement/outage.ts';
 import { type Filter, onNode } from './filter.ts';
 
 /*
+ * Implements `natswarm.volumes.from`, which stands for Compose's `volumes_from`. A volume's "home" is the node with its data.
  * A task may mount the anonymous volumes of other services, its sources. Only a source's node knows the `VOLUME`s of its image:
  *
  * 1. The task waits until the newest task in the source's first slot has started, and has reported its volumes.
@@ -70,6 +71,7 @@ function candidates(view: View, task: Task, source: Service): readonly Task[] {
 /** Returns the mounts and node filters for a task that mounts other services' volumes, or what it has to wait for. */
 export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   const sources = volumeSourcesIn(task.spec.ContainerSpec.Labels);
+  // Only a global service's task has a node before it is scheduled (rule 4).
   const isPreassigned = sources.length > 0 && task.nodeId !== '';
   const required = isPreassigned ? [onNode(({ id }) => id === task.nodeId, '')] : [];
   const preferred: Filter[] = [];
@@ -78,6 +80,7 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
     const service = view.serviceByName(name);
     const [source] = service ? candidates(view, task, service) : [];
     const [anyTask] = view.tasksOfService(service?.id ?? '');
+    // The source has tasks, but its volumes are on other nodes, so the global task runs without them.
     if (isPreassigned && source === undefined && anyTask !== undefined) continue;
     if (source === undefined || !hasStarted(source))
       return { err: `waiting for service ${name} to run` };

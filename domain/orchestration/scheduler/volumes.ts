@@ -147,6 +147,7 @@ const isWithin = (
     Object.entries(Segments).every(([name, value]) => place.Segments?.[name] === value),
   );
 
+/** Reports whether the volume's access mode, its `--scope` and `--sharing`, allows one more user beside the present ones. */
 function allows({ spec }: ClusterVolume, user: VolumeUser, users: readonly VolumeUser[]): boolean {
   const { Scope, Sharing } = spec.AccessMode;
   if (Scope === 'single' && users.some(({ nodeId }) => nodeId !== user.nodeId)) return false;

@@ -57,7 +57,7 @@ export class WaitingTasks {
     this.#groups.get(groupKey(task))?.left.add(task.id);
   }
 
-  /** Puts tasks back that were taken out. */
+  /** Puts tasks back at the front of their group, when the scheduler undoes their tentative assignments. */
   restore(group: WaitingGroup, ids: readonly string[]): void {
     const waiting = this.#groups.getOrInsertComputed(group.key, () => group);
     waiting.ids = [...ids, ...waiting.ids];

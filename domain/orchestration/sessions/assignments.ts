@@ -32,6 +32,7 @@ export function assignmentChanges(
 ): ReadonlyMap<string, readonly string[]> {
   const nodes = new Map<string, string[]>();
   for (const change of applied) {
+    // When a task is no longer kept for its log, its node must learn that, so that it removes the container.
     if (change.kind === 'evidence' && change.before !== undefined)
       nodes.getOrInsertComputed(change.before.task.nodeId, () => []).push(change.before.task.id);
     if (change.kind !== 'task') continue;

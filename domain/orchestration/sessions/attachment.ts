@@ -26,6 +26,7 @@ function addressFor(network: Network, requested: string): string {
     checkAddress(network, ipv4 ?? address);
     return ipv4 ?? address;
   });
+  // A container's IPv6 address is derived from its IPv4 address, so both flags must mean the same one. '' requests any address.
   const [first = '', second = first] = all;
   if (first === second) return first;
   const other = ipv6Of(subnets, first) ?? 'no IPv6 address';

@@ -29,6 +29,7 @@ function clientOfTask(view: View, task: Task | undefined): Client | undefined {
   const service = view.service(task.serviceId);
   if (service === undefined || isLostWith(node, task)) return undefined;
   const client = asClient(service, task.serviceLabels);
+  // This is set while the task is blocked from the bus because it sent too much.
   const { barredUntil } = task;
   return client && barredUntil !== undefined ? { ...client, barredUntil } : client;
 }
@@ -60,6 +61,7 @@ export function allClients(view: View): readonly Client[] {
 }
 
 export function hasClients(view: View): boolean {
+// The index `client` has a single key, under which it lists all services or tasks with the client label.
   const [service] = view.where('service', 'client', 'client');
   const [task] = view.where('task', 'client', 'client');
   return view.count('client') > 0 || service !== undefined || task !== undefined;

@@ -23,11 +23,13 @@ export class CloneCheck {
   admit(claim: Claim, heardAt: number | undefined, now: number): void {
     const owner = this.#owner;
     const { boot, addr } = claim;
+    // The machine is admitted if no session is live, if a boot ID is unknown, or if it is the present owner.
     if (heardAt === undefined || boot === undefined || (owner?.boot ?? boot) === boot) {
       this.#owner = claim;
       return;
     }
     if (this.#challenge?.boot !== boot) this.#challenge = { boot, at: now };
+    // Only a heartbeat that was sent after the first request proves that two machines run at once.
     if (heardAt <= this.#challenge.at + inFlightMs)
       throw new Fault('Unavailable', `this node still has a session from ${owner?.addr}`);
     throw new Fault(

@@ -17,7 +17,7 @@ interface Allowance {
 
 interface PacedDescription {
   readonly description: NodeDescription;
-  /** Whether this is the node's first delayed description. */
+  /** Whether a delay begins with this call. It is false if the description is accepted, or if an earlier one was already waiting. */
   readonly held: boolean;
 }
 
@@ -64,7 +64,7 @@ export class DescriptionPace {
     return { description, held: false };
   }
 
-  /** Takes bytes for another change; returns false if there are not enough. */
+  /** Charges a change of this size to the node's token bucket. Returns false if the bucket does not have enough. */
   pay(nodeId: string, bytes: number, now: number): boolean {
     return this.#allowanceOf(nodeId, now).bytes.take(costOf(bytes), now);
   }

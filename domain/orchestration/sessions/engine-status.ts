@@ -14,7 +14,7 @@ export interface EngineProblem {
   readonly graceMs: number;
 }
 
-/** Handles a node's hello: it is ready, or down if its engine does not respond. Throws a Fault for a blocked node. */
+/** Handles a hello, which opens a node's session. The node is ready, or down if its engine does not respond. Throws if it is blocked. */
 export function nodeHello(
   view: View,
   nodeId: string,
@@ -67,6 +67,7 @@ function engineDownFields(node: Node, { error, graceMs }: EngineProblem, now: nu
   const wasDown = node.status.state === 'down';
   const before = absenceOf(node) ?? { since: now, until: now };
   const until = Math.max(before.until, before.since + graceMs);
+  // The node keeps its tasks unless it has no grace period, or was down already and all of their grace periods have ended.
   const isHeld = wasDown ? !isGivenUp(node) : graceMs > 0;
   return {
     status: { ...node.status, state: 'down', message: error },
