@@ -9,6 +9,7 @@ export interface AcmeProblem {
   readonly waitMs?: number | undefined;
 }
 
+/** How long to wait after a rate limit if the CA sends no Retry-After. */
 const rateLimitMs = 3_600_000;
 
 /** Explains a failed order: the cause, the remedy, and the CA's own text. */
@@ -58,6 +59,7 @@ export function explainProblem(
   }
 }
 
+/** Explains a failed registration of the ACME account. The state is `unknown` if the CA has not clearly rejected the account. */
 export function explainRegistration(problem: AcmeProblem): Registration {
   const { type = '', detail = '' } = problem;
   if (/:(unauthorized|malformed)$/.test(type))

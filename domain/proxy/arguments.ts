@@ -24,7 +24,7 @@ const timeout = (kind: string): string => `transport.respondingtimeouts.${kind}t
 const namesOf = (option: string): readonly string[] =>
   ['https', 'http'].map((entryPoint) => `--entrypoints.${entryPoint}.${option}`);
 
-/** Finds the last argument with this name, or returns `at: -1`. Names are case-insensitive, and a value may be the next argument. */
+/** Finds the last argument with this name, ignoring case, or returns `at: -1`. `count` is 2 if its value is the next argument. */
 function find(args: readonly string[], name: string): { at: number; count: number; value: string } {
   const at = args.findLastIndex((arg) => arg.split('=')[0]?.toLowerCase() === name);
   const [arg = '', next = '-'] = at < 0 ? [] : args.slice(at);
@@ -79,6 +79,7 @@ export function withSettings(before: readonly string[], given: StaticSettings): 
   return args;
 }
 
+/** Returns the settings for load balancers in front of the proxy: their trusted addresses, and the path of their health check. */
 export function frontSettingsOf(view: View): FrontSettings {
   const { Args = [] } = proxyServiceOf(view)?.spec.TaskTemplate.ContainerSpec ?? {};
   const [list = ''] = namesOf(trustedIps).flatMap((name) => find(Args, name).value || []);

@@ -1,6 +1,7 @@
 /**
  * Decides to which addresses the proxy sends a route's requests.
  * While no task is ready but one is expected, the route is held: requests wait in the proxy instead of failing.
+ * A task is "unproven" if it is starting, and has to respond to the proxy's HTTP probe before it gets requests.
  */
 import { takesClients } from '../model/node-state.ts';
 import type { NetworkAddress } from '../model/network.ts';
@@ -41,6 +42,7 @@ export interface RouteTasks {
 /** Reports whether a task may get a node soon: the scheduler has not refused it, or it waits for the task or volume that it takes over. */
 function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean {
   if (!status.err || byUpdate) return true;
+  // A `displaced` task was preempted, or stopped for an operation on its volume. One that no longer exists counts as displaced.
   return replaces !== undefined && (view.task(replaces) ?? { displaced: true }).displaced === true;
 }
 
@@ -48,6 +50,7 @@ function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean 
 const wasReady = (route: ServiceRoute, task: Task): boolean =>
   isLiveOnNode(task) && passesChecks(task) && isListening(route, task);
 
+/** Groups the tasks of a route's service by whether they can take requests. */
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
   const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
   const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
@@ -63,6 +66,7 @@ export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
       (isWanted(task.desired) ? ready : leaving).push(task);
     else if (isWanted(task.desired)) unready.push(task);
   }
+  // `isSettled` means that the application has probably finished starting, so it will not become ready by waiting.
   const coming = unready.filter(
     (task) =>
       (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
@@ -100,10 +104,12 @@ export function backendsOf(
       .filter(({ networkId }) => isProxyNetwork(view, networkId))
       .map(({ address }) => `${address}:${port}`);
   const { ready, leaving, unready, coming: starting } = tasksOf(view, route);
+  // These tasks were ready at their last report, but get no requests now, usually because their node is down.
   const silent = unready.filter((task) => wasReady(route, task));
-  // requests wait for a node that may return, or for the task that then replaces its own
+  // Requests wait for such a node to return, or for a replacement task, but not for a task that is stranded there after its grace period.
   const coming = [...starting, ...silent.filter(({ isStranded }) => !isStranded)];
   const draining = leaving.length > 0 && { drainS: Math.ceil(drainLimitOf(spec.Labels) / 1_000) };
+  // Holds the route while a task is expected, or the service is scaled to zero. In `dnsrr` mode there is no virtual IP to wait on.
   if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
     const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
     const targets = isByTasks
@@ -120,7 +126,7 @@ export function backendsOf(
         ...compact({ scheme: route.options.scheme }),
       };
   }
-  // a task that is about to stop, or whose node is down, is better than none, unless none is wanted
+  // Without a ready task, one that is about to stop or whose node is down is better than none, unless the service has 0 replicas.
   const doubtful = leaving.length > 0 ? leaving : silent;
   const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : doubtful;
   // a route has one scheme, so it changes when the first task with the new one is ready
@@ -132,7 +138,8 @@ export function backendsOf(
   const serving = usable.filter((_, i) => schemes[i] === scheme);
   const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
   const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
-  // the virtual IP leads to all tasks, also to a new one that does not respond
+  // The virtual IP is used only if the service scales on connections (`isCounted`), and no task has to be avoided: it leads to all
+  // tasks, including a new one that does not respond or has another scheme.
   const isUneven =
     serving.length < usable.length ||
     unready.some((task) => isUnproven(route, task) || isUnchecked(route, task, ports));

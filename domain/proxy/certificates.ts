@@ -37,6 +37,7 @@ const waitMsMax = 7 * 24 * hour;
 /** The back-off of failed orders: 15 s, 1 min, 4 min and so on. Let's Encrypt allows five failed validations of a hostname per hour. */
 const retry = { firstMs: 15_000, maxMs: 6 * hour, factor: 4 } as const;
 
+/** Returns when a certificate is renewed: when a third of its lifetime is left. */
 const renewalTime = ({ notBefore, notAfter }: SiteCertificate): number =>
   notAfter - (notAfter - notBefore) / 3;
 
@@ -55,6 +56,7 @@ export function attemptsOf(view: View, { host, source }: Order): Domain['attempt
   return attempts?.source === source ? attempts : undefined;
 }
 
+/** Returns when the order is next due. A certificate from a secret is never renewed, only read again when the secret changes. */
 function dueTime(view: View, order: Order): number {
   const { certificate } = view.get('domain', order.host) ?? {};
   const { retryAt = 0 } = attemptsOf(view, order) ?? {};
@@ -80,6 +82,7 @@ export function planCertificates(
 ): CertificatePlan {
   const routes = routesOf(view);
   const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')];
+  // An ACME order needs a running proxy to respond to the CA's challenge.
   const canValidate = proxies.some(({ status }) => status.state === 'running');
   const queue = [...routes]
     .flatMap(([host, own]) => orderFor(view, host, own) ?? [])
@@ -105,6 +108,7 @@ export function planCertificates(
   };
 }
 
+/** Records the start of an attempt, with its back-off, so that the back-off also applies if no result is ever recorded. */
 function attempted(view: View, order: Order, now: number): Change {
   const { host: id, source } = order;
   const { count = 0, error } = attemptsOf(view, order) ?? {};

@@ -16,6 +16,7 @@ export interface Reach extends Pick<TaskSockets, 'open' | 'unreachable'> {
   readonly forwards: readonly string[];
 }
 
+/** The address of Docker's embedded DNS server, which listens in the container's namespace but is not part of the application. */
 const engineResolver = '127.0.0.11';
 
 /**
@@ -56,6 +57,7 @@ export function reachOf(
   for (const [port, all] of ports) {
     const addresses = all.map(({ address }) => address).sort();
     const [first = ''] = addresses;
+    // Listeners on one specific IPv4 address, other than loopback.
     const single = addresses.filter(
       (one) => ipv4Number(one) !== undefined && !one.startsWith('127.'),
     );

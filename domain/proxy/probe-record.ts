@@ -3,6 +3,10 @@ import { shortenedInTests } from '../common/test-waits.ts';
 
 /** What the HTTP probes of one port of a routed task have shown. */
 export interface ProbeRecord {
+  /**
+   * The result to report. Its state is `given` if the task responds, `awaited` if it has not yet, `overdue` if it has been silent for too
+   * long, and `unknown` if it closes the connections, which may be by design.
+   */
   readonly response: PortResponse;
   /** The pause until the next probe. */
   readonly restMs: number;
@@ -12,6 +16,10 @@ export interface ProbeRecord {
     | undefined;
 }
 
+/**
+ * `retry` is the first pause after a failure. `every` and `rarest` bound the pause after a response. Silence becomes an error after
+ * `overdue`.
+ */
 const timeMs = {
   retry: 2_000,
   every: shortenedInTests(60_000),
@@ -30,11 +38,12 @@ export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number)
     const restMs = Math.min(Math.max(timeMs.every, tookMs * restFactor), timeMs.rarest);
     return { response: { port, state: 'given' }, restMs, failed: undefined };
   }
-  // a task that has responded does not close by design
+  // Once a task has responded, closing the connection cannot be its design, so that counts as silence.
   const hadResponded = last.failed?.hadResponded ?? last.response.state === 'given';
   const result = tookMs < promptMs && !hadResponded ? seen : 'silence';
   const isRepeat = last.failed?.result === result;
   const ms = tookMs + (isRepeat ? last.failed.ms + last.restMs : 0);
+  // The pause grows with the duration of the failure, up to about the regular interval.
   const restMs = Math.min(timeMs.retry + ms / 4, timeMs.every + 2 * tookMs);
   const next = { ...last, restMs, failed: { result, ms, hadResponded } };
   if (result === 'closed')

@@ -20,6 +20,7 @@ const responsesOf = (route: ServiceRoute, task: Task): readonly PortResponse[] |
 const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =>
   responsesOf(route, task)?.find(({ port }) => port === portOf(route, task));
 
+/** Reports whether any task of the service, of any version, has ever responded on this route. */
 const hasResponded = ({ service, name }: ServiceRoute): boolean =>
   service.respondingRoutes?.includes(name) === true;
 
@@ -48,8 +49,8 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
 
 /**
  * Classifies a task that has not responded to the probe, or returns undefined if it has responded or is not probed.
- * `unchecked` means that it closes the probe, or that its server is up and no version has ever responded. WebSocket servers do either
- * by design.
+ * `awaited` means that it may just be slow, and `overdue` that it has been silent for too long. `unchecked` means that it closes the
+ * probe, or that its server is up and no version has ever responded. WebSocket servers do either by design.
  */
 export function silenceOf(
   route: ServiceRoute,
@@ -68,6 +69,7 @@ export const hasBegunToClose = (route: ServiceRoute, task: Task): boolean =>
 const responds = (route: ServiceRoute, task: Task): boolean =>
   responseOf(route, task)?.state === 'given';
 
+/** Reports whether a probed task is still starting, and listens on the route's port, but has not responded. */
 const startsSilently = (route: ServiceRoute, task: Task): boolean =>
   task.status.state !== 'running' &&
   responsesOf(route, task) !== undefined &&
@@ -95,6 +97,10 @@ export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: n
   const isBeingProbed = !tasks.some(
     (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= reprobeMs,
   );
+  /**
+   * Reports whether a task of an older version may work. It does not if it is overdue, or if both tasks are `unchecked`. While it is
+   * probed again, its last result counts against it only if it closed the connection.
+   */
   const mayBeBetter = (old: Task): boolean => {
     const response = responseOf(route, old);
     if (response === undefined) return hasResponded(route);

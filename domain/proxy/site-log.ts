@@ -15,6 +15,7 @@ export class SiteLog {
   /** The sites by hostname, in the order of their versions. */
   readonly #entries = new Map<string, { readonly site: Site; readonly version: number }>();
   #version = 1;
+  /** The settings for load balancers in front of the proxy, which apply to all sites. */
   #front: FrontSettings = { trusted: [] };
 
   get front(): FrontSettings {
@@ -30,6 +31,7 @@ export class SiteLog {
       this.#entries.set(site.host, { site, version: ++this.#version });
     }
     for (const host of removed) this.#entries.delete(host);
+    // Removals and new settings have no entry, but need a new version so that proxies fetch a page.
     this.#version += removed.size + Number(!sameData(front, this.#front));
     this.#front = front;
   }

@@ -52,8 +52,8 @@ export class StreamSorter {
       const [spanMs, sent] = [now - at, one.sentBytes - sentBytes];
       const isSlow = one.queuedBytes === 0 && sent <= spanMs * trickle.bytesPerMs;
       if (spanMs < trickle.spanMs || !isSlow) return false;
-      // A slow response may still end soon, so it gets the whole limit, counted from its request.
-      // With equal times, the last data may also be a new request on a reused connection.
+      // A slow connection is a stream if the task has sent last, and the request is at least as old as the drain limit. Until then, it
+      // may be a response that ends soon. Equal times may also mean a new request on a reused connection, so they count only at the end.
       const { sentAgoMs, receivedAgoMs } = one;
       if (isOver) return one.sentBytes > 0 && sentAgoMs <= receivedAgoMs;
       return sentAgoMs < receivedAgoMs && receivedAgoMs >= this.#limitMs;

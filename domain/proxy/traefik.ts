@@ -1,4 +1,8 @@
-/** Builds Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text. */
+/**
+ * Builds Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text.
+ * A site is a hostname with its routes. A route is "held" while it has no ready task, and its requests wait for one. `maySleep` is set
+ * on held routes and those of services that scale to zero. `drainS` is how long a stopping task may take to finish its requests.
+ */
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../orchestration/network/table-digest.ts';
 import { delimiters } from '../spec/url-path.ts';
@@ -34,7 +38,7 @@ const reusesNone = ({ isHeld, drainS }: SiteRoute): boolean => isHeld ?? drainS 
 
 function http2TransportOf(route: SiteRoute): object {
   const { maySleep, drainS = 0 } = route;
-  // the kernel doubles its pauses, and this covers the attempt after a minute
+  // The kernel doubles its pauses between connection attempts. 75 s includes the attempt that it makes after about a minute.
   const dialTimeout = `${maySleep ? 75 + 2 * drainS : 4}s`;
   return {
     ...(reusesNone(route) ? freshTransport : reusingTransport),
@@ -78,6 +82,7 @@ const sharedMiddlewares = {
   compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
 };
 
+/** Router priorities; the highest match wins. A route adds its path's length to `routes`, and `own` is for natswarm's internal routers. */
 const priorities = { fallback: 1, health: 2, routes: 10, own: 10_000 } as const;
 
 type Named = Record<string, object>;
@@ -147,6 +152,10 @@ function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: S
   };
 }
 
+/**
+ * Adds a route's service, middlewares and routers to the configuration.
+ * @param front the settings for load balancers in front of the proxy
+ */
 function addRoute(http: Http, name: string, host: string, route: SiteRoute, front: FrontSettings) {
   const { allow, compresses, isHeld, maySleep, drainS } = route;
   const define = ([kind, middleware]: readonly [string, object]): string => {
@@ -164,8 +173,10 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   const allowing = (kind: string, more?: object): readonly string[] =>
     allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
   const rule = `Host(\`${host}\`)${pathRule(route)}`;
+  // Longer paths win. The factor leaves a step free for the routers of forwarded requests below.
   const priority = priorities.routes + 2 * route.path.length;
   const direct = { entryPoints: ['https'], rule, priority, service: name };
+  // These are the names of `freshTransport` and `reusingTransport` in the configuration.
   const shared = reusesNone(route) ? 'held' : 'kept';
   if (mayUseHttp2(route)) http.serversTransports[name] = http2TransportOf(route);
   http.services[name] = serviceOf(host, route, mayUseHttp2(route) ? name : shared);
@@ -182,9 +193,10 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   // behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted
   const middlewares = allowing('allow-forwarded', { ipStrategy: { excludedIPs: front.trusted } });
   const forwarded = { ...direct, priority: priority + 1, middlewares };
-  // Traefik replaces these headers in the requests of other clients
+  // Matching on these headers is safe, because Traefik overwrites them in requests from untrusted clients.
   const has = (header: string, value: string): string =>
     `${rule} && HeaderRegexp(\`X-Forwarded-${header}\`, \`${value}\`)`;
+  // A load balancer that has terminated TLS forwards the request over HTTP. It is served instead of being redirected.
   const plain = { entryPoints: ['http'], rule: has('Proto', '(?i)^(https|wss)(,|$)') };
   http.routers[`${name}-plain`] = { ...forwarded, ...plain };
   if (allow) http.routers[`${name}-forwarded`] = { ...forwarded, rule: has('For', '.'), tls: {} };

@@ -38,6 +38,7 @@ export const versionOf = (kind: DependencyKind, { id, spec }: Dependency): FileV
   ...(kind === 'config' && { digest: textDigest(spec.Data) }),
 });
 
+/** Returns the kind and ID of each secret and config that a service uses, including its routes' certificates and htpasswd files. */
 function filesOf(view: View, spec: ServiceSpec): readonly (readonly [DependencyKind, string])[] {
   const ofRoutes = claimsOf(view, spec)
     .flatMap(({ secret, auth }) => [secret, auth])

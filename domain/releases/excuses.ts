@@ -14,6 +14,7 @@ import { historyOf, ranWell } from './history.ts';
 /*
  * A service is excused if a release does not change it, it was already short of replicas when the release began, and it has
  * no fewer now. Undoing the release would not help such a service, and would take a fix away from the others.
+ * `well` is a count of working replicas. A release records it for each unchanged service when it begins (`countedAt`).
  */
 
 /** How long a replica may take to restart before it counts as missing, ms. */
@@ -61,6 +62,7 @@ function wasFailingAt(node: Node | undefined, at: number): boolean {
   const absence = node && absenceOf(node);
   if (absence === undefined || absence.since <= at) return false;
   const { reason, since, until, graceFrom = since } = absence;
+  // `graceFrom` is the node's last heartbeat. In a mass failure, it also includes the wait for the node's turn, which is subtracted.
   const heardAt = reason === 'mass-failure' ? graceFrom - (until - since) : graceFrom;
   return heardAt <= at;
 }
@@ -71,6 +73,7 @@ export function isExcused(view: View, { work }: Release, name: string, now: numb
   const counted = services.find((one) => one.name === name);
   const service = view.serviceByName(name);
   if (counted === undefined || service === undefined) return false;
+  // These tasks were counted as working although their node had already failed, so the release did not cause their loss.
   const miscounted = [...view.tasksOfService(service.id)].filter(
     ({ status, nodeId }) =>
       status.state === 'running' && wasFailingAt(view.node(nodeId), countedAt),

@@ -5,6 +5,8 @@ import type { View } from '../store/view.ts';
 /**
  * Queries a stack's history of releases (deploys and rollbacks). A repeat is a deploy that changed nothing, and has no number of its own.
  * An unapplied release has not changed the stack, because it is still fetching its images or ended before it got them.
+ * A release has `request` while it waits for its images, and `work` while it runs. A rollback `restores` an earlier release's number.
+ * A failed release that was rolled back automatically is `undone`, and `returnsTo` is the release that is current again.
  */
 
 /** How many releases of one stack are retained, for how many removed stacks the history is retained, and for how long, ms. */
@@ -48,6 +50,7 @@ export const isGood = ({ outcome, failure }: Release): boolean =>
   outcome === 'recorded' ||
   (failure?.isExcused === true && !failure.isUnproven);
 
+/** Reports whether the release is good, and none of its services has entered a restart loop since. */
 export const ranWell = (release: Release): boolean => isGood(release) && !release.loop;
 
 function currentAfter(history: readonly Release[]): Release | undefined {
@@ -80,6 +83,7 @@ export function blockingReleaseOf(view: View, stack: string, now: number): Relea
   return release.work?.isDetached || isAbandoned ? undefined : release;
 }
 
+/** Returns the deploys that wait for their turn. An entry expires when its client stops polling. */
 export const queueOf = (view: View, stack: string, now: number): NonNullable<Release['queue']> =>
   (releasesOf(view, stack).at(-1)?.queue ?? []).filter(({ until }) => until > now);
 

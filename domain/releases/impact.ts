@@ -65,6 +65,7 @@ function serviceEntry(
   if (running.length === 0) {
     if (tasks.some(isServing)) return { state: 'unknown', text: `${Name} (its node is down)` };
     const isServer = Boolean(httpRoutesOf(Labels) ?? EndpointSpec?.Ports?.length);
+    // A service without routes or published ports whose tasks have exited cleanly has finished its work, and is not down.
     return TaskReason === 'exited' && !isServer ? undefined : { state: 'down', text };
   }
   const previous = running.filter((task) => isPrevious(service, task, release));

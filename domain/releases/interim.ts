@@ -1,5 +1,6 @@
 /*
- * Changes that others make to a stack while a release fetches its images. The rules:
+ * Handles the "interim": the time in which a release (a deploy or rollback) fetches its images, and others may still change the stack.
+ * For each service, `base` is its spec when the fetch began, `planned` the release's spec, and `present` its spec now. The rules:
  *
  * 1. A change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
  * 2. The automatic rollback of an earlier release or update is not such a change: it must not undo a part of this release.
@@ -31,6 +32,7 @@ const specIn = (services: StackContent['services'], name: string): ServiceSpec |
 export function baselineOf(view: View, planned: View, stack: string): Baseline {
   const { services, files } = withUnusedFiles(view, stack, contentOf(view, stack));
   const restorable = unfinishedOf(view, stack)?.work?.before?.files ?? [];
+  // The secrets and configs that neither this release nor a rollback of the unfinished earlier one would change.
   const keptFiles = files
     .filter(({ kind, name, id }) => newestOf(planned, kind, name)?.id === id)
     .filter(({ name, id }) => !restorable.some((one) => one.name === name && one.id !== id));
@@ -40,6 +42,10 @@ export function baselineOf(view: View, planned: View, stack: string): Baseline {
   return { services, keptFiles, fallbacks };
 }
 
+/**
+ * Returns what an automatic rollback of the unfinished earlier release, or of a service's update, may do during the fetch (rule 2).
+ * An entry with a spec may be restored. An entry without one is a service that may be removed, by that rollback or by `--prune`.
+ */
 function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
   const { before, pruned = [] } = unfinishedOf(view, stack)?.work ?? {};
   const services = servicesOf(view, stack);
@@ -86,7 +92,9 @@ export class Interim {
   keepsService(name: string): boolean {
     const { base, planned, present, fallbacks } = this.#versionsOf(name);
     if (this.#baseline === undefined || fallbacks.length > 0) return false;
+    // If the release creates or removes the service, it wins. A service that it has never known was created by somebody else.
     if (base === undefined || planned === undefined) return base === planned;
+    // Somebody has removed the service. It stays removed unless the release needs it (rule 3).
     if (present === undefined) return !this.#neededSpecs().has(planned);
     // A deploy runs even an unchanged job again.
     return sameData(base, planned) && !sameData(base, present) && !isJob({ spec: present });
@@ -97,6 +105,7 @@ export class Interim {
     const { base, planned, present, fallbacks: all } = this.#versionsOf(wanted.Name);
     if (!base || !planned || !present || sameData(base, present)) return wanted;
     const fallbacks = all.flatMap(({ spec }) => spec ?? []);
+    // The present image survives if the release does not change the image, and somebody has, other than by an automatic rollback.
     const keepsImage =
       hasSameImage(base, planned) &&
       ![base, ...fallbacks].some((one) => hasSameImage(one, present));

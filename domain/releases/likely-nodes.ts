@@ -126,6 +126,7 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
 
   const present = isGlobal(service) ? [...hosts.hosts()].filter(ranking.accepts) : hostsOf(running);
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
+  // The nodes are already known: all eligible ones for a global service, or the present ones if volumes or an owner tie the tasks to them.
   if (isGlobal(service) || (hasAffinity(view, task) && present.length >= replicas)) {
     for (const host of present) hosts.add(host, load);
     return resultOf(present);
@@ -140,8 +141,9 @@ function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number):
     hosts.add(host, load);
     if (picked.push(host) === placesMax) break;
   }
+  // The spare places only fetch the image, so they add no load.
   for (const host of picked.slice(replicas)) hosts.remove(host, load);
-  // In these cases, the scheduler may pass over the nodes that have the image.
+  // In these cases the scheduler may pass over nodes that have the image, so all candidates need it. Otherwise the first picks suffice.
   const needsAll =
     view.service(service.id) === undefined ||
     hasAffinity(view, task) ||

@@ -7,6 +7,7 @@ export interface Versions<Value> {
   readonly base: Value;
   /** The release's value. It wins if both sides have changed a field. */
   readonly wanted: Value;
+  /** The value that the service has now. */
   readonly present: Value;
   /** What an automatic rollback may have restored. That does not count as a change. */
   readonly fallbacks: readonly Value[];
@@ -49,6 +50,7 @@ const mapVersions = <From, To>(all: Versions<From>, map: (one: From) => To): Ver
   fallbacks: all.fallbacks.map(map),
 });
 
+/** Reports whether somebody else has changed the value, other than by an automatic rollback. */
 const isChanged = ({ base, present, fallbacks }: Versions<unknown>): boolean =>
   ![base, ...fallbacks].some((one) => sameData(one, present));
 
@@ -71,6 +73,7 @@ function mergeList(all: Versions<unknown>, keyOf: KeyOf): unknown {
   const items = mapVersions(lists, (list) => new Map(list.map((item) => [keyOf(item), item])));
   const hasDuplicates =
     items.wanted.size < lists.wanted.length || items.present.size < lists.present.length;
+  // Items with the same key cannot be matched, so the list is merged as one value.
   if (hasDuplicates) return mergeValue(all);
   const merged = mergeEntries(items, mergeValue).map(([, item]) => item);
   return merged.length > 0 ? merged : undefined;

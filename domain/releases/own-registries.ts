@@ -36,6 +36,7 @@ const isNodeHost = (view: View, host: string): boolean =>
     nodeNames.some((name) => nodeNameOf(node, name).toLowerCase() === host),
   );
 
+/** Returns the service's HTTPS route for this address, either for the whole host or for the registry API's path `/v2`. */
 const routeTo = (view: View, spec: ServiceSpec, { host, port = 443 }: Address) =>
   claimsOf(view, spec).find(({ key }) => port === 443 && [host, `${host}/v2`].includes(key));
 
@@ -76,6 +77,7 @@ export function ownRegistriesOf(
     return isChanged && !isJob({ spec }) && spec.Mode.Replicated?.Replicas !== 0;
   });
   return services.flatMap(({ id: serviceId, spec }) => {
+    // A new service has no old tasks to protect.
     if (view.service(serviceId) === undefined && !isJobTemplate(spec)) return [];
     const registry = registryIn(spec);
     const address = addressOf(registry);

@@ -1,4 +1,8 @@
-/** The first phase of a release or a rollback: nodes fetch its images, while the old tasks keep running. */
+/**
+ * The first phase of a release or a rollback: nodes fetch its images, while the old tasks keep running.
+ * A release is `isUnapplied` during this phase. One that fetches without that flag has failed, and fetches for its automatic rollback.
+ * A service's `nodeIds` are the nodes that its new tasks will probably run on, and `needed` is how many of them suffice.
+ */
 import { limits } from '../common/limits.ts';
 import { isDown } from '../model/node-state.ts';
 import type { FetchReport, Release, ReleaseFailure, ServiceNodes } from '../model/release.ts';
@@ -36,6 +40,7 @@ export interface FetchPlan {
  */
 export const fetchTimeMs = { silent: 10_000, stalled: 180_000 } as const;
 
+/** Returns the images to fetch, by service. A failed release fetches those of the stack before it (`work.before`), to roll back. */
 export function fetchesOf(
   view: View,
   { content, work, likelyNodes = [] }: Release,
@@ -86,6 +91,7 @@ export function planFetch(
   return { changes: isSame ? [] : [patchOf('release', id, result)], isComplete: true };
 }
 
+/** Returns the requested nodes that have not reported that they have the image (`here`). */
 const lackingIds = (
   { serviceId, requestedIds }: ServiceFetch,
   reportOf: ReportOf,
@@ -171,17 +177,20 @@ function standingOf(
   if (retried.length > 0 && !isQuiet)
     return { name, state: 'waiting', text: `retrying ${image} on ${listed(retried.sort())}` };
 
+  // The image is unavailable only if no node has its platform, or all reporting nodes have failed. Otherwise this is falsy.
   const error = fitsNoPlatform(view, spec)
     ? platformText(spec)
     : failed.length === reports.length && failed[0]?.error;
   const config = isRollback ? spec.RollbackConfig : spec.UpdateConfig;
-  // The rollback of a failed release has nothing to protect.
+  // That fails the release before it changes anything, unless the service has `failure_action: continue`. The automatic rollback of a
+  // failed release always continues, because it has no working version to protect.
   if (error && isUnapplied && config?.FailureAction !== 'continue')
     return { name, state: 'failed', text: `${image}: ${error}` };
   const nodes = `${here.length} of ${counted(requestedIds.length, 'node')}`;
   return { name, state: 'done', text: `fetched ${image} on ${nodes}` };
 }
 
+/** Stands in for the report of a node that has not responded yet. */
 const begun: FetchReport = { state: 'fetching' };
 
 function platformText({ TaskTemplate: { Placement } }: ServiceSpec): string {

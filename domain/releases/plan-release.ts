@@ -68,6 +68,7 @@ export const endRelease = (
  */
 export function deadlineOf(view: View, release: Release, now: number) {
   const { id, stack, drainingSince, outcome, undone, work } = release;
+  // The stored deadline, postponed by the time that the present drain has taken.
   const drained = (release.deadline ?? 0) + now - (drainingSince ?? now);
   const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
   const limitMs = undone ? releaseTimeMs.undo : (work?.timeoutMs ?? 0);
@@ -193,6 +194,7 @@ function keepChanges(view: View, release: Release): readonly Change[] {
   const owner = (isRepeat && currentOf(view, stack)) || release;
   // The release records what has actually run, because somebody may have fixed or removed a service meanwhile.
   const content = contentOf(view, stack, work?.pruned);
+  // A repeat must not write changes that were made outside a deploy into the earlier release's content.
   const isDrift = isRepeat && !isSameContent(content, owner.content);
   const isKnown = isDrift || sameData(content, owner.content);
   return [
@@ -263,6 +265,7 @@ export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFai
   })),
 });
 
+/** Records a failure, and either ends the release or begins its rollback, which first fetches the earlier images. */
 function fail(
   view: View,
   release: Release,
@@ -272,7 +275,7 @@ function fail(
 ): readonly Change[] {
   const { id, work } = release;
   const noted = patchOf('release', id, { failure: failureOf(what, causes) });
-  // the earlier content is kept only if the user has asked for a rollback
+  // `work.before`, the snapshot of the stack before the release, exists only if a failure is to be rolled back automatically.
   if (work?.before === undefined) return [noted, endRelease(release, 'failed', now)];
   const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
   const phase = {

@@ -74,6 +74,7 @@ function replicaProgressOf(
   { isRollback, gate }: ProgressOptions,
 ): ServiceProgress {
   const latest = slots.map(([task]) => task);
+  // Such a task listens only on an address that the proxy cannot reach, such as 127.0.0.1. Waiting does not fix that.
   const dead = latest.find(isDeadRoute);
   // A rollback replaces such a task, so it is no reason to give up on one.
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.status.err ?? '' };

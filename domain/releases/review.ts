@@ -97,9 +97,10 @@ export function loopMarkOf(
   isSuperseded = false,
 ): Release['loop'] {
   const { loop, suspect, endedAt = 0 } = release;
-  // it may be superseded before its restart loop can show
+  // A release that is being superseded has no time left to show a restart loop, so a single early crash counts.
   const crashing = culpritOf(view, release, now, isSuperseded ? endedAt + earlyCrashMs : 0);
   if (crashing) return loop ?? { service: crashing, at: now };
+  // `suspect` is a service that crashed soon after the release. Scaling it to 0 hides the fault, so the mark is set, or stays.
   if (suspect && isSwitchedOff(view, suspect)) return loop ?? { service: suspect, at: now };
   if (loop === undefined || isSwitchedOff(view, loop.service)) return loop;
   return hasRecovered(view, loop.service, now) ? undefined : loop;
@@ -156,6 +157,7 @@ export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now
   });
 }
 
+/** Reviews a stack that matches its release: updates the restart-loop mark and the suspect, and notices a late success. */
 function reviewRelease(view: View, release: Release, now: number): Verdict {
   const { stack, outcome, drifts, endedAt = 0 } = release;
   const loop = loopMarkOf(view, release, now);
@@ -165,7 +167,7 @@ function reviewRelease(view: View, release: Release, now: number): Verdict {
   if (early !== release.suspect) return { suspect: early };
   if (early) return 'open';
   const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
-  // it has converged late, for example behind a canary or an update window, or after a failed start
+  // A failed release becomes a success if it converges late, for example behind a canary or an update window, or after a failed start.
   if (outcome === 'failed')
     return hasRun(reviewMs.release) &&
       serviceStandings(view, release, now, { ignoresPause: hasRun(reviewMs.drift) }).every(
@@ -186,6 +188,7 @@ function reviewDrift(
   now: number,
 ): Verdict {
   const others = drifts.filter((one) => hasDrifted(one, present));
+  // If the present version crashes, it is removed from the recorded drifts, so that no rollback returns to it.
   if (crashingIn(view, stack, now).length > 0)
     return others.length < drifts.length ? { drifts: others } : 'open';
   const last = drifts.at(-1);

@@ -25,7 +25,7 @@ const digestOf = (sha256: Sha256, salt: string, data: string): string =>
 const isDigestOf = (sha256: Sha256, { salt, digest }: ValueDigest, data: string): boolean =>
   digestOf(sha256, salt, data) === digest;
 
-/** Decides what a deploy with this data does to a secret or config. Empty data leaves the content alone. */
+/** Decides what a deploy with this data does to a secret or config. Empty data leaves it `unchanged`; `kept` means that rule 2 applies. */
 export function contentChangeOf(sha256: Sha256, current: Dependency, data: string): ContentChange {
   if (data === '' || data === current.spec.Data) return 'unchanged';
   return current.rotatedValues?.some((one) => isDigestOf(sha256, one, data)) ? 'kept' : 'changed';

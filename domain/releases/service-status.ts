@@ -98,7 +98,7 @@ function errorIn(slots: readonly TaskHistory[], hasLoop: boolean): string | unde
   return suspects.find((task) => task?.status.err)?.status.err;
 }
 
-/** Returns the time until all replicas have run for the monitor period, ms. It covers every task, because any later change ends an update. */
+/** Returns the time until all replicas have run for `--update-monitor`, ms. All tasks count, because any later change ends an update. */
 function remainingMonitorMs({ spec }: Service, replicas: readonly Health[]): number {
   const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
   return replicas

@@ -39,6 +39,7 @@ import { hidesFault } from './switched-off.ts';
 
 export interface Standing extends ServiceProgress {
   readonly name: string;
+  /** A task of the service is waiting, with an error, and has data on a particular node. */
   readonly awaitsVolume?: true;
 }
 
@@ -105,6 +106,7 @@ export function standingOf(
   now: number,
 ): Standing {
   const { service, tasks, replicas } = observed;
+  // Outdated tasks still run, but the leader has not begun the update yet.
   const isUpdateDue =
     !isJob(service) &&
     service.updateStatus === undefined &&
@@ -151,11 +153,14 @@ export function serviceStandings(
   { ignoresPause = false } = {},
 ): readonly Standing[] {
   const { stack, restores, undone, work, meta } = release;
+  // Either a user has requested a rollback (`restores`), or this release has failed and is rolled back automatically (`undone`).
   const isRollback = restores !== undefined || undone !== undefined;
   const own = servicesOf(view, stack)
+    // Services that `--prune` is about to remove do not count, unless the release is undone, which brings them back.
     .filter((service) => undone ?? !work?.pruned.includes(service.id))
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
+      // A rolled-back update fails the release, unless that is a rollback itself, or the update began before it.
       const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
       const acceptsRollback = isRollback || isEarlier;
       const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';

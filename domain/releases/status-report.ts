@@ -28,6 +28,7 @@ export function statusReportOf(view: View, service: Service, now: number): ApiSe
   const status = serviceStatusOf(observed, isUpdateDue);
   const runsOnce = spec.Mode.Replicated && spec.TaskTemplate.RestartPolicy?.Condition === 'none';
   const isPending = status.Reason === 'pending';
+  // Lost tasks are counted only where they may never be replaced: in jobs, and in pending services that are never restarted.
   const mayLose = isJob(service) ? status.Reason !== 'scheduled' : runsOnce && isPending;
   const Lost = mayLose
     ? observed.wholeSlots.filter((slot) => isLost(view, service, slot)).length

@@ -18,11 +18,12 @@ interface Watch {
 export function hasOnlyWatchedTasks(view: View, stack: string, watch: Watch, now: number): boolean {
   const isWatched = ({ status, desired, nodeId, runningAt = now, meta }: Task): boolean => {
     if (isTerminal(status.state)) return meta.updatedAt <= watch.until;
-    // a node that has returned may have yet to report that a reboot has stopped the task
+    // A node that has returned from an outage may not have reported yet that a reboot stopped the task. So the task counts as
+    // running only since the later of its start and that return.
     const since = Math.max(runningAt, view.node(nodeId)?.backAt ?? 0);
     return isWanted(desired) && isNodeUp(view, nodeId) && since <= watch.from;
   };
-  // a release may be planned before its services, for example before a job gets the tasks of its next run
+  // A dry run of the service's planner must find nothing to do. The release may be checked before, say, a job gets its next tasks.
   const isSettled = ({ id }: Service): boolean =>
     planService(view, id, { now, newId: () => 'none' }).changes.length === 0;
   // no release waits for the runs of a scheduled job

@@ -1,4 +1,7 @@
-/** Swarm.Spec of Docker's API (swarm-compat §2.3, §2.5). */
+/**
+ * Swarm.Spec of Docker's API (swarm-compat §2.3, §2.5). The types mirror Docker's Go structs: an `always` field gets its zero value if
+ * it is absent, a `pointer` stays absent, and an empty `omitEmpty` field is dropped. A number is the field's first minor API version.
+ */
 import { limits } from '../common/limits.ts';
 import type { ClusterSpec, ExternalCa } from '../model/spec.ts';
 import { checkClusterLabels } from './labels/cluster.ts';

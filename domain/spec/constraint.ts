@@ -35,6 +35,7 @@ function parseConstraint(text: string): Constraint {
     constraintText({ key, operator, value }),
     constraintText({ key, operator: '==', value }),
   ];
+  // A node that replaces a lost one also meets the constraints in its label `natswarm.satisfies` (see `satisfiesLabel`).
   const matches: Matcher = (node) => {
     const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/(?:(?<!\s)\s+)?,\s*/);
     return listed === undefined
@@ -69,7 +70,7 @@ function matcher(key: string, operator: Constraint['operator'], value: string): 
   if (isEqual === undefined) return () => false;
   const name = nameIn(key.toLowerCase(), value);
   if (name === undefined || !wanted) return (node) => isEqual(node) === wanted;
-  // a name that another node had first does not count
+  // `==` does not match a hostname or address that another node had first (`borrowed`), so that no node can take that one's tasks.
   return (node) => isEqual(node) && node.borrowed?.includes(name) !== true;
 }
 

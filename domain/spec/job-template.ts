@@ -31,7 +31,10 @@ export function concurrencyIn(labels: Labels): number | undefined {
   return isValid ? Number(text) : undefined;
 }
 
-/** Returns a template's mode without completions, so that no client, not even the docker CLI, waits. `MaxConcurrent` keeps its replicas. */
+/**
+ * Returns a template's mode with 0 completions, so that no client, not even the docker CLI, waits for it to run. `MaxConcurrent` still has
+ * its number of replicas. A mode in which the two numbers differ is returned unchanged.
+ */
 export function templateMode(mode: ServiceMode): ServiceMode {
   const { ReplicatedJob: job } = mode;
   const isPlain = job !== undefined && job.TotalCompletions === job.MaxConcurrent;

@@ -54,6 +54,7 @@ const nodesMax = (everyMs: number, isQuicker: boolean): number =>
 export interface ReportPace {
   /** Statuses before `running`: users see them, but the leader makes no decisions by them. */
   readonly stepMs: number;
+  /** Statuses from `running` on, which the leader acts on. */
   readonly resultMs: number;
 }
 

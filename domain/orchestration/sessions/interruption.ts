@@ -41,7 +41,7 @@ export function addInterruptions(
 
 /**
  * Reports whether an interrupted task gets the state `shutdown`, which leaders of all versions replace like a lost task. A service
- * that is never restarted shows its exit code instead. A job must not, because the code 0 would complete it.
+ * that is never restarted shows its exit code instead. A job's task (it has `run`) must not, because the code 0 would complete it.
  */
 export const reportsInterruption = ({ spec, run }: Pick<Task, 'spec' | 'run'>): boolean =>
   run !== undefined || spec.RestartPolicy?.Condition !== 'none';

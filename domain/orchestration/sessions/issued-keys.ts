@@ -1,5 +1,6 @@
 // Tracks the public keys for which a node got certificates. A node can prove one of them to rejoin the swarm
-// (docs/internals/pki.md, "The way back").
+// (docs/internals/pki.md, "The way back"). `isTold` marks a key that is known only from the node's own description.
+// A key is "spent" once the node has rejoined with it; `spentOn` is the new key that the node requested then.
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import type { IssuedKey } from '../../model/issued-key.ts';
@@ -44,6 +45,7 @@ export function keysAfterRenewal(
       ? [requestedKey]
       : [provenKey, requestedKey];
   const isRecent = ({ seenAt }: IssuedKey, ms: number): boolean => now - seenAt < ms;
+  // A repeated request needs no write while the same keys are the newest ones, and less than half of their retention has passed.
   const last = known.slice(-current.length);
   const isSame =
     last.length === current.length &&

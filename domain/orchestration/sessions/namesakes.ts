@@ -24,7 +24,7 @@ export function withNamesakes(view: View, changes: readonly Change[]): readonly 
     if (description !== undefined) names.applyDescription(node, { ...node, description, status });
   }
   const ownershipChanges = names.changes();
-  // first, so that no prefix of a plan gives a node the name of another
+  // Ownership changes come first, so that no node gets the name of another if only the beginning of the list is committed.
   return ownershipChanges.length === 0 ? changes : [...ownershipChanges, ...changes];
 }
 
@@ -54,6 +54,7 @@ class NameOwners {
       const holder = this.holder(after, name);
       // An earlier version may have let both nodes own the name. The older node keeps it.
       const isFirst = isSame && this.#owns(before, name) && isOlder(before, holder ?? before);
+      // A node that has just joined, and so has no description yet, takes the name from an owner that is down.
       const isFree = holder !== undefined && before.description === undefined && isGone(holder);
       this.#setOwns(after, name, holder === undefined || isFirst || isFree);
       if (isFree) this.#setOwns(holder, name, false);

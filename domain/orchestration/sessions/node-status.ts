@@ -129,10 +129,12 @@ export function nodesSilent(
   const nodes = nodeIds
     .map((id) => view.node(id))
     .filter((node): node is Node => node !== undefined && !isLost(node));
+  /** Returns the fields that keep the node's tasks in place. `until` is their earliest eviction, or undefined if none are kept. */
   const holdFields = (node: Node, reason: Absence['reason'], until: number | undefined) => {
     const before = absenceOf(node);
     // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
     const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
+    // The tasks' grace periods begin at the last heartbeat. In a mass failure, the wait for the node's turn is added.
     const graceFrom = heardAt + (reason === 'mass-failure' && until ? until - now : 0);
     const absence = { since: now, ...before, reason, until: until ?? now, graceFrom };
     // This assumes the default grace period. The node's plan corrects the time if labels set another one.

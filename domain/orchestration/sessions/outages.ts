@@ -49,11 +49,13 @@ export function heldUntil(
     if (silent.has(id)) continue;
     const last = outages?.at(-1);
     const isDown = status.state === 'down';
+    // A node that has been down for long is not part of this failure, and counts as neither lost nor healthy.
     if (isDown && (last === undefined || last.at <= now - massWindowMs)) continue;
     if (isDown) lastGivenUpAt = Math.max(lastGivenUpAt, last?.givenUpAt ?? lastGivenUpAt);
     if (isDown || isSilent(id)) lost += 1;
     else healthy += 1;
   }
+  // The pause between two evictions. It is 0 unless this is a mass failure.
   const stepMs = lost < massNodesMin || lost < healthy ? 0 : takeOverMs / Math.max(1, healthy);
   let next = stepMs === 0 ? now : Math.max(now, lastGivenUpAt + stepMs);
   return Array.from(silent.values(), (hasTasks) => {

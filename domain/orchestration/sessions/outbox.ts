@@ -11,14 +11,17 @@ import { type EndedTask, endedOf, hasEndedOnNode } from './ended.ts';
 
 /** The content of one message to a node. */
 export interface AssignmentPart {
-  /** Whether it belongs to the full set, with which a session begins. */
+  /** Whether it belongs to the full set: the list of all tasks of the node, with which a session begins. */
   readonly full: boolean;
   /** Whether the full set continues in the next part. */
   readonly more: boolean;
-  /** Templates of these tasks that the node does not have yet. */
+  /** The templates of these tasks that the node does not have yet. A template is what the tasks of one service version share. */
   readonly templates: readonly Template[];
+  /** New or changed tasks, each without the fields that its template has. */
   readonly put: readonly OwnPart[];
+  /** Assigned tasks that have already ended on the node. */
   readonly ended: readonly EndedTask[];
+  /** IDs of the tasks that are no longer assigned to the node. */
   readonly remove: readonly string[];
 }
 
@@ -45,7 +48,7 @@ export class Outbox {
   #isSendingFullSet = true;
   /** Tasks sent in this session, with the keys of their templates, or '' for none. */
   readonly #sent = new Map<string, string>();
-  /** How many of the sent tasks use each template (the part that tasks of one service version share). The node drops unused ones. */
+  /** How many of the sent tasks use each template. The node drops unused ones. */
   readonly #templateUseCounts = new Map<string, number>();
   /** Keys of the templates that the node has from an earlier session. It keeps them only until the full set is complete. */
   #earlierTemplates: ReadonlySet<string>;
@@ -93,7 +96,8 @@ export class Outbox {
       return true;
     }
     if (!hasEndedOnNode(task)) return this.#takeLive(task, part);
-    // A node that got the task in this session knows of its end. It needs the task again only to learn that it is kept for its log.
+    // A node that got the task in this session knows that it has ended. It needs the task again only to learn that it is
+    // "evidence": a failed task that belongs to no slot, and is kept for its log.
     return (wasSent && !task.isEvidence) || this.#takeEnded(task, part);
   }
 

@@ -2,6 +2,7 @@ import type { Node, NodeDescription } from '../../model/objects.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 
+/** The beginning of the status message for a duplicate WireGuard key. It also identifies that message when it is to be cleared. */
 const refusal = 'its key for encrypted networks is that of node';
 
 /**
@@ -24,6 +25,7 @@ export function withOwnKey(
   const { status = node.status } = fields;
   const message =
     holder === undefined ? '' : `${refusal} ${holder.id}: remove its wireguard.key and restart it`;
+  // The message is set or cleared only on a ready node, and never replaces one about another problem.
   const mayReplaceMessage = status.message === '' || status.message.startsWith(refusal);
   if (status.state !== 'ready' || !mayReplaceMessage || status.message === message)
     return change === undefined ? [] : [change];

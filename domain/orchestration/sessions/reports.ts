@@ -32,6 +32,7 @@ export function taskReports(
       foreign.push(taskId);
       return [];
     }
+    // A status is stored if it advances the task's state, or has news within the same state.
     const isUpdate =
       accepts(task, status) ||
       isProgress(task, status, ctx.now) ||

@@ -40,6 +40,7 @@ export function secretRequestOf(
   };
 }
 
+// Docker sends these enums as numbers, which are the positions in these lists.
 const modes = ['vip', 'dnsrr'] as const;
 const protocols = ['tcp', 'udp', 'sctp'] as const;
 const publishModes = ['ingress', 'host'] as const;

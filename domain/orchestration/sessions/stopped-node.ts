@@ -21,11 +21,12 @@ export const probeUrlOf = (address: string): string => `http://${address}:${prob
 const servesElsewhere = (view: View, task: Task): boolean =>
   isLiveOnNode(task) && mayServe(task) && !isDown(view.node(task.nodeId));
 
+/** Returns a probe for each of a task's addresses that `sibling`, a replica on another node, or the HTTPS proxy can connect to. */
 function probeOf(view: View, { addresses = [] }: Task, sibling: Task): readonly TaskProbe[] {
   const proxies = view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '');
   const proxy = [...proxies].find((task) => servesElsewhere(view, task));
   return addresses.flatMap(({ networkId, address }) => {
-    // on its networks, only the proxy can connect
+    // On a network of the proxy, only the proxy may connect to tasks.
     const from = isProxyNetwork(view, networkId) ? proxy : sibling;
     const isOnNetwork = from?.addresses?.some((one) => one.networkId === networkId) === true;
     return isOnNetwork ? { from, url: probeUrlOf(address) } : [];

@@ -1,6 +1,7 @@
 /**
  * Computes `BackupTerms`: the facts about a volume that its backup task needs. The scheduler writes them with the assignment, because they
- * depend on the node's copy of the volume.
+ * depend on the node's copy of the volume. A `Home` is a volume's record, and `homesOf` returns the copies that tasks use. A `dataId`
+ * identifies the data in a copy, and a "history" is the series of snapshots of the same data.
  */
 import { limits } from '../../common/limits.ts';
 import type { BackupTerms } from '../../model/backup-terms.ts';
@@ -28,12 +29,14 @@ const isRestoredFrom = (view: View, volume: string): boolean =>
     ({ transfer }) => transfer?.source.kind === 'restore' && transfer.source.volume === volume,
   );
 
+/** Returns a backup job's retention rules for this volume. */
 export const retentionIn = (
   job: Service | undefined,
   volume: string,
 ): readonly string[] | undefined =>
   backupPlanOf(job?.spec.TaskTemplate)?.volumes.find(({ name }) => name === volume)?.keep;
 
+/** Returns the location of a backup task's repository, which is in the task's first secret. */
 export function repositoryOf(view: View, { spec }: Task): string | undefined {
   const secret = view.get('secret', spec.ContainerSpec.Secrets?.[0]?.SecretID ?? '');
   return secret && repositoryLocation(dataText(secret.spec.Data));
@@ -48,7 +51,10 @@ export function lastBackupOf(home: Home): number | undefined {
   return isPresent ? home.lastBackupAt : undefined;
 }
 
-/** Returns the inner paths that the directory's services list, and those that have a record of their own on this node. */
+/**
+ * Returns the paths inside a tracked directory that are tracked separately or excluded, relative to it: those that its services' labels
+ * list, and those with a record of their own on this node. Returns undefined for a volume, or a directory that no service lists.
+ */
 function listedInside(view: View, home: Home, nodeId: string): readonly string[] | undefined {
   const dir = pathOfDirectory(home.id);
   if (dir === undefined) return undefined;
@@ -78,11 +84,14 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
   const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
   const repository = repositoryOf(view, task);
   const isNew = home.newHistoryAt !== undefined;
+  // The repository has held a backup of this volume before, so the task must find it.
   const isRepositoryUsed =
     !isNew &&
     home.lastBackupAt !== undefined &&
     (home.backup?.repository ?? repository) === repository;
+  // The last backup was of this data, so it continues the newest history. `isChosen` data was restored or imported by a user.
   const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
+  // No snapshot may be removed while a verification or a restore needs the repository.
   const isRead = volumesSavedBy(task.spec).some(
     (name) => view.get('home', name)?.verification?.request ?? isRestoredFrom(view, name),
   );
@@ -90,6 +99,7 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
   return compact({
     isRepositoryUsed,
     mayInherit,
+    // Whether this data may begin a new history beside those of other data.
     mayBranch: isChosen || isNew || mayBeCache(home),
     dataId,
     verified: home.verification?.passed,

@@ -2,6 +2,11 @@
  * Detects blank anonymous volumes: those that have no files.
  * A database's image also serves as its client, for example in a loop of dumps. Its `VOLUME` then stays without files.
  * A running container can write at any time, so only a report from after its end proves that the volume has no data.
+ *
+ * A volume's record (`Home`) lists its copies on the nodes. The `blank` of a copy without files states how certain that is:
+ * - `new`: its container has only just started, and may still initialize it.
+ * - `so-far`: its container has run for a while, but may have written since the report.
+ * - `proven`: the report is from after the end of its last container.
  */
 import type { Task } from '../../model/objects.ts';
 import { isLiveOnNode } from '../../model/task-phase.ts';
@@ -21,7 +26,7 @@ export const writersOf = (view: View, home: Home, copy: VolumeCopy): readonly Ta
         (task) => isLiveOnNode(task) && `${task.serviceId}.${task.slot}` === home.anonymousOf,
       );
 
-/** Returns the `blank` of the volume's only home, if that has stayed without files. */
+/** Returns `so-far` or `proven` if tasks use exactly one copy of the volume, and it has stayed without files. */
 export function blankOf(home: Home): VolumeCopy['blank'] {
   const [copy, other] = homesOf(home);
   return copy?.state === 'live' && other === undefined && seemsBlank(copy) ? copy.blank : undefined;
@@ -36,8 +41,9 @@ function blankIn(
   now: number,
 ): VolumeCopy['blank'] {
   if (copy.state === 'missing') return undefined;
+  // Without a report on the files, the earlier result stays.
   if (report?.isEmpty === undefined) return copy.blank;
-  // The mount point of another volume is an empty directory in this one.
+  // A volume that has only empty directories is blank too, because the mount point of another volume is such a directory.
   if (!report.isEmpty && report.noFilesIn !== 'all') return undefined;
   const writers = writersOf(view, home, copy);
   if (writers.length === 0) return 'proven';

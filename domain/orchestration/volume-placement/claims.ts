@@ -30,13 +30,16 @@ import { cleanPath, directoryNamesOf, holdsNoData } from './directories.ts';
 
 /**
  * Determines which local volumes a slot (a replica of a service) claims, and whether each claim pins the slot to the node with the data. A
- * `Home` is a volume's record. It lists the volume's copies on the nodes, each with the slots that use it.
+ * `Home` is a volume's record. It lists the volume's copies on the nodes, each with the slots that use it (its "users").
+ *
+ * The volume policy decides what a slot does when that node is unavailable: under `pinned` it waits, and under `prefer` it may start
+ * elsewhere without its data. Under `any`, its volumes do not affect placement.
  */
 
 /** A slot's need for a local volume. */
 export interface VolumeClaim {
   readonly name: string;
-  /** `service.slot`. Names outlive a service, unlike its ID. */
+  /** The slot, as `SERVICE_NAME.SLOT`. The name stays the same if the service is removed and created again, unlike its ID. */
   readonly user: string;
   readonly isPinned: boolean;
   /** Set if the claim is pinned by default rather than by a label. Messages then mention the policy `prefer`. */
@@ -50,7 +53,7 @@ export type Claimant = Template & Pick<Task, 'slot'>;
 
 export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${serviceName}.${slot}`;
 
-/** Returns the name under which volumes record the slot. A template stands for its jobs, which would otherwise fill the record. */
+/** Returns the name under which volumes record the slot. Dispatched jobs use their job template's name, or they would fill the record. */
 export function userNameOf(view: View, task: Claimant): string {
   const template = view.service(task.serviceId)?.dispatch?.template;
   return template === undefined ? slotNameOf(task) : `${template}.${task.slot}`;
@@ -107,6 +110,7 @@ export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): Effe
   const unlabelled = isJob(service) ? 'prefer' : 'default';
   const policy = chosenPolicyOf(view, service.spec.Labels) ?? unlabelled;
   const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 1;
+  // A record cannot list that many slots, so their volumes are tracked only if the policy is explicitly `pinned`.
   return policy !== 'pinned' && slots > limits.volumeUsersMax ? 'any' : policy;
 }
 
@@ -145,6 +149,7 @@ export function anonymousHomesOf(view: View, slot: Claimant): readonly Home[] {
   if (homes.length === 0 || policyOfSlot(view, slot) === 'any') return [];
   const { serviceLabels } = slot;
   const present = view.service(slot.serviceId)?.spec.Labels ?? serviceLabels;
+  // The slot's own labels select the paths, but the service's current labels can turn off the keeping of anonymous volumes.
   const keeper = {
     serviceLabels,
     ...(!mayKeepAnonymous(present) && { discardsData: true as const }),
@@ -178,7 +183,8 @@ function pinsAsDatabase(view: View, slot: Claimant, home: Home): boolean {
   if (!mayKeepAnonymous(service.spec.Labels) || !isDatabasePath(anonymousPathOf(home.id)))
     return false;
   const blank = blankOf(home);
-  // A service that mounts storage for its database has declared that the image's volume inside or around it is not that place.
+  // `so-far`: the volume has no files, but its container still runs. It pins, unless the service mounts other storage at a database
+  // path, which shows that the data is there. `proven`: it had no files after its container exited, so it never pins.
   if (blank === 'so-far')
     return !listIn<Mount>(slot.spec.ContainerSpec?.Mounts).some(isDatabaseMount);
   return blank !== 'proven';
@@ -197,7 +203,7 @@ function sourceClaimsOf(view: View, task: Claimant | Task): readonly VolumeClaim
   const sources = volumeSourcesIn(task.spec.ContainerSpec?.Labels);
   const service = sources.length > 0 ? view.service(task.serviceId) : undefined;
   if (service === undefined || isGlobal(service)) return [];
-  // a source may have gained a volume since the task was placed
+  // A task that is already placed claims only the volumes that it mounts, because a source may have gained one since.
   const isMounted = ({ id }: Home): boolean =>
     !('status' in task) || isWaiting(task) || mountsFromSource(task, id);
   const user = userNameOf(view, task);
@@ -231,6 +237,7 @@ function belongsTo(home: Home | undefined, task: Claimant, user: string): boolea
   const isTied = ({ users, scaledAway, isOnNetwork }: VolumeCopy): boolean =>
     users.includes(user) && !scaledAway?.includes(user) && !isOnNetwork;
   if (homes.some(({ users }) => users.length > 0)) return homes.some(isTied);
+  // No slot is recorded. Unless the volume is new, it belongs to slot 1, or to this slot if slot 1 does not mount it.
   if (home === undefined || (homes.length === 0 && !home.isReleased)) return false;
   return task.slot === 1 || !volumeNamesOf({ ...task, slot: 1 }).includes(home.id);
 }
@@ -291,6 +298,7 @@ export const writtenVolumesOf = (task: Claimant): readonly string[] =>
 export function stableName(source: string, task: Claimant): string {
   if (!isTemplate(source)) return source;
   try {
+    // Expands the template for two made-up tasks and nodes. If the results are equal, it depends on neither.
     const [one = '', other] = ['a', 'b'].map((id) =>
       expandTemplate(
         source,

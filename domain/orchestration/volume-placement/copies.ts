@@ -8,7 +8,8 @@ import type { View } from '../../store/view.ts';
 
 /**
  * Helpers for the record of a local volume (`Home`). The record lists the volume's copies on the nodes. A copy that tasks use is a home,
- * and a spare is a second Docker volume beside it, with incoming or replaced files. `CopyState` describes the states.
+ * and a spare is a second Docker volume beside it, with incoming or replaced files. `CopyState` describes all states. A `live` copy is a
+ * home, and a `found` one exists on a node but belongs to no slot (a replica of a service).
  */
 
 export const copiesIn = (home: Home | undefined, state: CopyState): readonly VolumeCopy[] =>
@@ -33,6 +34,7 @@ export const foundCopies = (home: Home | undefined): readonly VolumeCopy[] =>
 export const areOnNetwork = (copies: readonly VolumeCopy[]): boolean =>
   copies.every(({ isOnNetwork }) => isOnNetwork);
 
+/** Returns the node's copy in the spare named `volume`, or in the volume itself if that is undefined. */
 export const spareOf = (
   home: Home | undefined,
   nodeId: string,
@@ -96,6 +98,7 @@ export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCop
 
 /** Returns the record in its stored form, without metadata, undefined fields and flags that have ceased to apply. */
 export function recordOf(home: Home): Home {
+  // Once the volume has a home, the search of the nodes for it (`survey`) and a `volume release` are over.
   const settled = homesOf(home).length > 0 && { survey: undefined, isReleased: undefined };
   const hasData = homesOf(home).some(({ confirmedAt }) => confirmedAt !== undefined);
   return compact({

@@ -16,6 +16,8 @@ const spareSuffix = /\.natswarm-([a-z0-9]+)$/;
 
 /** Encodes a path as a record name: `/srv/my-app/data` becomes `natswarm.dir.srv.my-app.data`. */
 export function directoryName(path: string): string {
+  // This is URL encoding with `_` for `%` and `.` for `/`, since volume names allow few characters. The dash of `/natswarm-` is escaped
+  // too, so that the name cannot look like a spare's. Lone surrogates are replaced, because `encodeURIComponent` throws on them.
   const escaped = encodeURIComponent(path.replaceAll(/\p{Cs}/gu, '?'))
     .replaceAll(/[_.!~*'()]|(?<=%2Fnatswarm)-/g, (sign) => `%${sign.charCodeAt(0).toString(16)}`)
     .replaceAll('%2F', '.');
@@ -41,6 +43,7 @@ export const isDirectory = (name: string): boolean => pathOfDirectory(name) !== 
 export const directoryOfSpare = (name: string): string | undefined =>
   spareSuffix.test(name) ? pathOfDirectory(name.replace(spareSuffix, '')) : undefined;
 
+/** Reports whether the name is that of a directory's record or of one of its spares. */
 export const isOfDirectory = (name: string): boolean =>
   isDirectory(name) || directoryOfSpare(name) !== undefined;
 
@@ -58,6 +61,7 @@ export const plainName = (name: string): string =>
 export const cleanPath = (path: string): string =>
   path.replaceAll(/\/+/g, '/').replace(/(?<=.)\/$/, '');
 
+/** Reports whether the path is absolute, and has no empty, `.` or `..` segment, control character or `{{` template. */
 const isPlainPath = (path: string): boolean =>
   /^(\/[^/\p{Cc}]+)+$/u.test(path) && !/\/\.\.?(\/|$)|\{\{/.test(path);
 
@@ -105,6 +109,7 @@ export interface ListedDirectory {
   readonly method: (typeof directoryMethods)[number] | undefined;
 }
 
+/** Parses the label `natswarm.directories`, a comma-separated list of `PATH` or `PATH=METHOD`. */
 export const directoriesIn = (labels: Labels | undefined): readonly ListedDirectory[] =>
   itemsOf(labels ?? {}, directoriesLabel, /(?:(?<!\s)\s+)?,\s*/).map((item) => {
     const method = directoryMethods.find((one) => item.endsWith(`=${one}`));
@@ -148,6 +153,10 @@ export function directoryNamesOf(
   );
 }
 
+/**
+ * Validates a service's label `natswarm.directories`, and throws if it is invalid.
+ * @param before the service's labels before this update
+ */
 export function checkDirectories(
   labels: Labels,
   mounts: readonly Mount[] = [],
@@ -164,7 +173,7 @@ export function checkDirectories(
     const isUsedBy = (mount: Mount): boolean =>
       directoryOfMount([entry], mount) !== undefined ||
       directoriesOfMount(listed, mount).includes(entry);
-    // an update may remove a mount
+    // Only a newly listed path needs a bind mount, so that an update can remove a mount without changing the label.
     if (!known.has(path) && !mounts.some(isUsedBy))
       throw refuse(
         `the service has no bind mount from ${shown}. List paths on the node, each as PATH or PATH=${directoryMethods.join('|')}`,

@@ -9,7 +9,10 @@ import { copyOn, isUnfinished, newCopy, putHome, recordOf } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { withFirstTasks, bound, reused } from './lifecycle.ts';
 
-/** Adds a task to a new copy's `firstTasks`. Beyond the limit, it returns undefined, so that the copy counts as used. */
+/**
+ * Adds a task to a new copy's `firstTasks`: the tasks that were placed there while no container has started on it. Undefined means that
+ * the copy counts as used, which is also the result if the list is full.
+ */
 function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
   if (ids === undefined || ids.includes(id)) return ids;
   return ids.length < limits.volumeUsersMax ? [...ids, id] : undefined;
@@ -52,6 +55,7 @@ export class HomeDrafts {
     this.bind(claim, nodeId, taskId, isNew);
     const home = this.get(claim.name);
     const copy = home && copyOn(home, nodeId);
+    // The task may write to an anonymous volume that was reported as empty, so that report no longer counts.
     if (home && copy?.blank) this.set(reused(home, copy));
   }
 
@@ -62,8 +66,10 @@ export class HomeDrafts {
   #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
     const { copies = [], survey, isReleased } = this.get(name) ?? {};
     return (
+      // The swarm's feature level must support provisional copies.
       levelOf(this.#view.cluster()) >= firstStartLevel &&
       !isReleased &&
+      // A node that did not respond to the search for the volume may already have data.
       !survey?.silent.includes(nodeId) &&
       !copies.some((copy) => copy.nodeId === nodeId || copy.users.includes(user))
     );
@@ -73,6 +79,7 @@ export class HomeDrafts {
   bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
     const home = this.get(name) ?? { id: name, copies: [] };
     const known = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
+    // Neither a volume on network storage nor the target of an unfinished transfer records its slots.
     if (home.isShared || isUnfinished(known)) return;
     const firstTasks = withTask(isNew ? [] : known.firstTasks, taskId);
     if (known.users.includes(user)) {
@@ -80,11 +87,12 @@ export class HomeDrafts {
       return;
     }
     const own = { ...known, firstTasks };
+    // A full list of slots first drops those of removed services.
     const isFull = own.users.length >= limits.volumeUsersMax;
     const others = isFull
       ? own.users.filter((other) => serviceOfUser(this.#view, other))
       : own.users;
-    // the same path on other nodes is no leftover of this directory
+    // For a tracked directory, copies that were only found on other nodes are dropped: the same path there is an unrelated directory.
     const copies = home.copies.filter(
       (copy) => copy === known || copy.state !== 'found' || !isDirectory(name),
     );

@@ -24,6 +24,7 @@ export function exclusiveDataOf(view: View, service: Draft<'service'>): string |
     ...directoryNamesOf(service.spec.Labels, writable),
   ].filter((one) => !view.get('home', one)?.isShared);
   if (name !== undefined) return dataName(name);
+  // Without a named volume or tracked directory, the data may be in another writable bind mount, or else in an anonymous volume.
   const paths = isGlobal(service)
     ? unlistedPathsOf(service, firstSlotOf(service))
     : pinnedPathsOfService(view, service);

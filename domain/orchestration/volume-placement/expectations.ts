@@ -14,8 +14,8 @@ import { lastMoveOf } from './marks.ts';
 export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'>;
 
 /**
- * Reports whether the task must not start without the copy's data. A volume that a user has removed together with its service may start
- * empty, with a warning.
+ * Reports whether the task must not start without the copy's data: it is pinned to the copy, which was known to exist (`confirmedAt`)
+ * after the service was created. A volume that a user has removed together with its service may thus start empty, with a warning.
  */
 export const isRequired = (
   view: View,
@@ -33,6 +33,7 @@ export function expectationsOf(
 ): Expectations {
   const localVolumes = needs.flatMap((need) => {
     const copy = copyOn(need.home, nodeId);
+    // The claims of the task's sidecars are among `needs`, but belong to other tasks.
     if (need.user !== userNameOf(view, task)) return [];
     // The node creates a new directory, or warns of a deleted volume, only if the task lists it.
     if (copy?.confirmedAt === undefined)
@@ -43,9 +44,11 @@ export function expectationsOf(
       name: need.name,
       isRequired: isRequired(view, task, need, copy),
       dataId: copy.dataId,
+      // The last move that the leader knows of. If the disk shows a later one, the copy is outdated, and the task must not start.
       movedAt: need.isPinned && !isDirectory(need.name) ? lastMoveOf(need.home) : undefined,
     });
   });
+  // Only a backup task gets backup terms: those of its first volume in `backup`, and the rest by name in `otherBackups`.
   const [first, ...others] = (backupPlanOf(task.spec) ? needs : []).map(
     ({ name, home }) => [name, backupTermsOf(view, home, task, nodeId)] as const,
   );

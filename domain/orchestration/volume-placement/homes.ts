@@ -30,7 +30,8 @@ import { claimProblem, replacementAdvice } from './outage.ts';
 
 /**
  * Decides which copies of a local volume a task may use, and when it must wait. A `Home` is the volume's record; a copy that tasks already
- * use is a home.
+ * use is a home, and a "found" copy is one that the search of the nodes (`survey`) has discovered. A copy is outdated if a mark on its
+ * disk shows that the data was moved to another node. A pinned task waits for its data instead of starting without it.
  */
 
 /** The reason why a task cannot be placed yet. */
@@ -47,6 +48,7 @@ export const silentWait: Wait = { err: '' };
 /** Reports whether a placement step has returned a wait instead of its result. */
 export const isWait = (result: object): result is Wait => 'err' in result;
 
+/** Reports whether the slot's placement constraints allow the node. A removed node, or one with an invalid record, is not ruled out. */
 export function constraintsAllow({ spec }: Claimant, node: Node | undefined): boolean {
   if (node === undefined || recordErrorOf(node) !== undefined) return true;
   return nodeMatches(parseConstraints(spec.Placement?.Constraints ?? []), node);
@@ -82,12 +84,17 @@ export function homesFor(
   // A further replica does not need a found copy, and may create its own.
   if (!isHome(outdated) && homesOf(home).length > 0) return [];
   const service = view.service(task.serviceId);
+  // Only outdated copies are left. A task waits for the user's choice if it is pinned, or would be once it has written to the volume.
   const willBePinned = service && waitsForData(view, service) && writesTo(task, home.id);
   return claim.isPinned || willBePinned
     ? { err: outdatedProblem(view, home.id, outdated) }
     : copies;
 }
 
+/**
+ * Returns the first of these that exist: the slot's own homes, other slots' homes that it may share, and found copies. Returns a wait if
+ * the choice is ambiguous.
+ */
 function candidatesFor(
   view: View,
   task: Task,
@@ -101,8 +108,10 @@ function candidatesFor(
       : { err: `volume ${home.id} has ${live.length} homes, and a backup needs exactly one` };
   const own = live.filter(({ users }) => users.includes(claim.owner ?? claim.user));
   if (own.length > 0) return own;
+  // The services that mount one anonymous volume (`volumes_from`) all use its existing homes.
   if (claim.owner !== undefined && live.length > 0) return live;
   const isPinned = claim.isPinned && !home.isShared;
+  // A pinned replica shares a home unless its placement rules keep it away. Others share only homes that their service does not use yet.
   const shared = live.filter((copy) =>
     isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
   );
@@ -111,7 +120,8 @@ function candidatesFor(
   if (!isPinned || live.length > 0) return fitting;
   // The user still chooses among several copies, but a mark tells which one to advise.
   if (fitting.some(isOutdatedCopy)) return fitting.filter(isOutdatedCopy);
-  // the same path on a node that the service may not use is another directory
+  // If the constraints rule out all found copies, they still count, so that the task does not start empty elsewhere. That does not apply
+  // to a directory: the same path on a node that the service may not use is unrelated.
   const isBinding = fitting.length === 0 && !isDirectory(home.id);
   return ambiguityWait(view, task, home, fitting) ?? (isBinding ? found : fitting);
 }
@@ -146,6 +156,7 @@ function ambiguityWait(
 const replicasOn = ({ serviceName }: Task, { users }: VolumeCopy): number =>
   users.filter((user) => user.startsWith(`${serviceName}.`)).length;
 
+/** Returns how many replicas the service means to run on one node: one if it has spread preferences or host ports. */
 function replicasPerNode(task: Task): number {
   const { MaxReplicas, Preferences = [] } = task.spec.Placement ?? {};
   return Preferences.length > 0 || needsOf(task).ports.length > 0
@@ -179,6 +190,7 @@ export const stopsUsers = (task: Task): boolean =>
 export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   const { id, transfer } = home;
   const live = copiesIn(home, 'live');
+  // A move, restore or import locks the volume during its last steps, or throughout if the volume has no live copy yet.
   if (transfer && (['stop', 'finish', 'activate'].includes(transfer.step) || live.length === 0))
     return { err: `waiting for the ${transfer.source.kind} of volume ${volumeDisplayName(id)}` };
   if (homesOf(home).some(({ isLost }) => isLost))
@@ -186,10 +198,12 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
       err: `volume ${volumeDisplayName(id)} was lost with its node: ${replacementAdvice(view, id)}`,
     };
   for (const { nodeId, users } of live) {
+    // Only containers on reachable nodes block the task. Among several homes, only the slot's own matters.
     if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(userNameOf(view, task))))
       continue;
     const others = tasksUsing(view, id, nodeId);
     if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
+    // The slot's previous task is still stopping.
     if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
       return silentWait;
     // A stack may be removed and deployed under another name before its containers have stopped.

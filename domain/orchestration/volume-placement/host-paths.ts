@@ -85,11 +85,15 @@ export const movePathAdvice = ({ path }: PinnedPath, host = 'NODE'): string =>
 export const unpinAdvice = ({ source, serviceName }: PinnedPath): string =>
   `give ${serviceName} the label ${volumeLabels.policy}=prefer or ${directoriesLabel}=${cleanPath(source)}=none`;
 
-/** Explains why a task cannot run where its files are, and the ways out. */
+/**
+ * Explains why a task cannot run where its files are, with the remedies.
+ * @param refusal the scheduler's reason for rejecting the node, if that is active
+ */
 export function pathProblem(view: View, pin: PinnedPath, refusal?: string): string {
   const node = view.node(pin.nodeId);
   if (isOutdated(node))
     return `${pin.path} is on node ${hostOfCopy(view, pin)}, which ${needsUpgrade}`;
+  // This is empty, or advice for a server that has rejoined. It ends with "Otherwise ", so that the next words continue it.
   const rejoin = adoptionAdvice(view, pin.path, pin);
   const state = {
     removed: rejoin ? `was removed: ${rejoin}its files are out of reach` : 'was removed',

@@ -39,6 +39,7 @@ export function persistentDataPathsOf(
 ): readonly string[] {
   if (!mayKeepAnonymous(spec.Labels)) return [];
   const paths = new Set([...view.tasksOfService(id)].flatMap(persistentPathsOf));
+  // `dataKindOf` leaves out paths that hold no data, such as `/tmp`.
   return [...paths].filter((path) => dataKindOf(path) && !isMountedOver(spec.TaskTemplate, path));
 }
 

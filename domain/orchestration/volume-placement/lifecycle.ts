@@ -31,6 +31,17 @@ import { continuationsOf } from './lost-homes.ts';
  *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
  * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
  *    in the spare. A failed transfer changes neither the home nor the target.
+ *
+ * A copy's `users` are the slots (replicas, as `service.slot`) that belong to it. A home is `live` or `missing`. A leftover is:
+ * - `found`: it exists on a node, but is not known to be related to the home. It may predate natswarm, or have never been used.
+ * - `moved`: the source of a completed move.
+ * - `abandoned`: a slot (`leftBy`) has continued elsewhere without this data.
+ * - `replaced`: a user has chosen other data.
+ * - `partial` or `staged`: incoming data, before or after the transfer's first full pass.
+ *
+ * `isPruned` requests an erasure, and `proof` is what rule 2 requires for it: a `newer` copy, any `home` with data, or `none`.
+ * `isChosen` marks data that a user has restored or imported, and that may therefore begin a new backup history.
+ * `blank` marks an anonymous volume without files; with the value `new`, that still has to be confirmed.
  */
 
 const withCopy = (home: Home, copy: VolumeCopy): Home => ({
@@ -86,7 +97,7 @@ function superseded(home: Home, leftBy?: string): Home {
     if (rest.state !== 'moved') return rest;
     return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
   });
-  // earlier versions did not record whose backup it was
+  // Earlier versions did not record which data the last backup was of, so the outgoing data's ID is stored for it now.
   const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
   return {
     ...home,
@@ -127,6 +138,7 @@ const rehomed = (
 /** Records that a slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
   const leavesData = home.copies.some((copy) => copy.users.includes(user));
+  // A slot that leaves another copy behind, or that gives the volume its only home, starts on other data (rule 4).
   const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
   const copies = base.copies.map((copy): VolumeCopy => {
     if (!copy.users.includes(user)) return copy;
@@ -230,11 +242,12 @@ export function withObservation(
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };
   const isReplaced = hasOtherData || (wasMissing && copy.dataId === undefined);
-  // nothing keeps a released volume's tasks from an empty one
+  // After `volume release`, an empty copy has no old data to protect, so it becomes `found`, which tasks may mount again.
   const isBlank =
     home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
   if (isBlank) return withCopy(home, { ...next, state: 'found' });
   if (!isReplaced) return withCopy(home, next);
+  // The volume was deleted and created again. A leftover loses its relation to the home, and a home now has other data (rule 4).
   if (!isHome(copy))
     return withCopy(home, {
       ...withErasureWithdrawn(next, 'it has other data now'),
@@ -244,7 +257,7 @@ export function withObservation(
   return withCopy(superseded(home, copy.users[0]), fresh);
 }
 
-/** Records the mark of a move that the record did not know of, or that the copy has none (`marks.ts`). */
+/** Stores or clears a copy's move mark: a note on its disk that a move, unknown to the record, took the data elsewhere (`marks.ts`). */
 export const marked = (home: Home, copy: VolumeCopy, mark: MoveMark | undefined): Home =>
   withCopy(home, { ...copy, mark });
 
@@ -276,7 +289,7 @@ export function continued(
 
 // ---- Commands
 
-/** Makes the volume on the node of `target` the home, in place of the copies that `contendersOf` returns. */
+/** Applies `volume adopt`: makes the volume on the node of `target` the home, in place of the copies that `contendersOf` returns. */
 export function adopted(home: Home, target: VolumeCopy, now: number): Home {
   const former = contendersOf(home, target);
   const own = copyOn(home, target.nodeId);
@@ -284,14 +297,16 @@ export function adopted(home: Home, target: VolumeCopy, now: number): Home {
   const isHomeAlready = state === 'live' && homesOf(home).length === 1;
   const base = isHomeAlready ? home : superseded(home);
   const known = state !== 'missing' && { dataId, isChosen };
-  // The user cannot know of a mark on a copy that the record lacks, so that one still counts.
+  // Adopting a recorded copy overrides all move marks so far. If the record lacks the copy, the user was never shown its mark, so
+  // that mark still counts.
   const chosen = own ? acknowledged(base, [own, ...former], now) : acknowledged(base, former);
   return rehomed(chosen, { ...target, ...known, confirmedAt: now }, former, 'replaced');
 }
 
 /**
- * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. A choice between
- * a home and the target of its unrecorded move leaves the other homes of a split volume alone.
+ * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. There is one
+ * exception for a volume with several homes. If `target` is the source or destination of a move that the record lacks, the user only
+ * chooses between those two, and the other homes stay.
  */
 export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCopy[] {
   const homes = homesOf(home);
@@ -308,7 +323,7 @@ export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCop
   );
 }
 
-/** Gives up the data of these homes, so that their users may start on an empty volume. */
+/** Applies `volume release`: gives up the data of these homes, so that their users may start on an empty volume. */
 export function givenUp(home: Home, homes: readonly VolumeCopy[]): Home {
   const former = [...homes, ...copiesIn(home, 'found')];
   const base = acknowledged(superseded(home), former);
@@ -362,6 +377,7 @@ export const erasureRefused = (home: Home, copy: VolumeCopy, why: string): Home 
 export const staging = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, withErasureWithdrawn(copy));
 
+/** Returns the copy that receives a transfer's data: its spare or, without one, the target's own volume while that is unfinished. */
 function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | undefined {
   const copy = spareOf(home, to, spare);
   return spare !== undefined || (copy && isUnfinished(copy)) ? copy : undefined;
@@ -394,7 +410,7 @@ export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCop
   const copy = stagedCopy(home, transfer);
   if (copy === undefined || transfer.source.kind === 'adopt') return home;
   if (target === undefined) return withCopy(home, discarded(home, transfer, copy));
-  // either volume may have the data of the other
+  // The exchange may or may not have happened, so it is unknown which of the two volumes has which data.
   const unknown = { dataId: undefined, bytes: undefined };
   const spare = { ...copy, ...unknown };
   return withCopy(
@@ -421,6 +437,7 @@ export function arrived(
   const settled = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base =
     kind === 'move' ? home : retired(acknowledged(superseded(home), former), settled, 'replaced');
+  // A move passes `isChosen` on. Restored and imported data gets it, except for a deploy's empty import, which only sets the owner.
   const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
   const isChosen =
     kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
@@ -432,6 +449,8 @@ export function arrived(
   );
   const staged = transfer.spare === undefined ? undefined : stagedCopy(home, transfer);
   if (staged === undefined) return next;
+  // The spare now holds the target's former files. They are erased if they are the unchanged source of an earlier move, or empty.
+  // Otherwise they are kept as a `replaced` copy.
   const { state, bytes, dataId = displaced.dataId } = copyOn(base, transfer.to) ?? {};
   const spare = { ...staged, bytes, dataId: displaced.dataId, confirmedAt: target.confirmedAt };
   const isOutdated = state === 'moved' && dataId === displaced.dataId;
@@ -442,7 +461,7 @@ export function arrived(
     : trimmed(withCopy(next, replaced));
 }
 
-/** Bounds the files that `--overwrite` has displaced. The oldest stay, because they are what a series of attempts began with. */
+/** Limits the spares with files that `--overwrite` has displaced, by erasing the second oldest. The oldest has the original files. */
 function trimmed(home: Home): Home {
   const sets = replacedSets(home);
   const [, second] = sets;

@@ -10,8 +10,8 @@ import { ownClaimsOf, presentUsers, volumeNamesOf, writtenVolumesOf } from './cl
 import { hostOfCopy, namesakesOf } from './copies.ts';
 
 /*
- * A state that was restored from a backup may name the source of a later move as the home. A move therefore leaves a mark on its
- * source's disk. The rules:
+ * Detects outdated copies of a volume. If the swarm's state is restored from a backup, the volume's record (`Home`) lacks later moves,
+ * and would send tasks to the old node. A move therefore leaves a mark, with its time and target, on its source's disk. The rules:
  *
  * 1. The record has the time of a move (`movedAt`) before any disk has a mark with that time.
  * 2. Only a mark that is later than `movedAt` makes a copy outdated. So no mark stops a task in a swarm that knows of the move, however
@@ -57,6 +57,7 @@ export function continuingTask(
     !backupPlanOf(task.spec) &&
     ownClaimsOf(view, task).some(({ name }) => name === id) &&
     writesTo(task, id);
+  // The task was pinned to this data itself, or no other service is.
   const speaksForAll = ({ serviceId, localVolumes = [] }: Task): boolean =>
     localVolumes.some(({ name, isRequired }) => name === id && isRequired) ||
     pinned.every((slot) => slot.serviceId === serviceId);

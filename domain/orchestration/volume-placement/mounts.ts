@@ -36,6 +36,7 @@ export function volumeUses(view: View): VolumeUses {
     const mounts = [...localMountsOf(TaskTemplate), ...persistentAnonymousMountsOf(view, service)];
     for (const [name, mount] of directoryMountsOf(service))
       uses.getOrInsertComputed(name, () => []).push({ service, slot: firstSlotOf(service), mount });
+    // Anonymous volumes and templated names differ between replicas. Otherwise the first slot stands for all.
     const isPerSlot = mounts.some(({ Source }) => !Source || isTemplate(Source));
     for (const slot of isPerSlot ? claimantsOf(service) : [firstSlotOf(service)]) {
       for (const mount of mounts) {
@@ -62,6 +63,7 @@ function directoryMountsOf(service: Service): readonly (readonly [string, Mount]
   return mounts.flatMap((mount) =>
     directoriesOfMount(listed, mount).flatMap(({ path, method }) => {
       const source = cleanPath(mount.Source ?? '');
+      // The mount's source is the tracked directory, lies inside it (`Subpath` is set), or contains it (`below` is not empty).
       const Subpath = source.slice(path.length + 1) || undefined;
       const VolumeOptions = compact({
         Subpath,
@@ -112,6 +114,7 @@ export function connectedGroups(
   const groups: string[][] = [];
   for (const first of open) {
     const group = new Set([first]);
+    // Iterating over a Set also visits the names that are added meanwhile.
     for (const name of group) {
       open.delete(name);
       for (const other of keysOf(name).flatMap((key) => byKey.get(key) ?? [])) group.add(other);

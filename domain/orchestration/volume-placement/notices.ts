@@ -22,7 +22,7 @@ export interface Notice {
   /** The rest of the sentence after `name`, such as `cannot run: …`. */
   readonly what: string;
   readonly remedy: string;
-  /** The node with the volume, if it is down. All other notices are usually intended. */
+  /** The node with the volume, if it is down. Notices without it usually result from a deliberate action, such as a drain. */
   readonly lostNodeId?: string;
 }
 
@@ -74,11 +74,12 @@ export function strandedVolume(
       ? ''
       : `, run "natswarm volume restore ${shellWord(id)} --to NODE"`;
   const flags = nodeFlagFor(view, home.id, copy);
+  // A member of a replicated database can copy its data from the other members, so it needs no restore.
   const replace = canRefill(view, home.id)
     ? `, or ${refillAdvice(home.id)}`
     : `${restore}, or give up the data with "natswarm volume release ${shellWord(id)}${flags}"`;
   const move = `${moveCopyAdvice(view, home.id, copy)}, or "docker node update --availability active ${shellWord(host)}"`;
-  // `adopt` would merge several homes
+  // If replicas use several copies (homes) of the volume, `adopt` is not advised, because it would put them all on one.
   const adopt =
     homesOf(home).length > 1
       ? ''
@@ -167,6 +168,10 @@ export class Leftovers {
     ];
   }
 
+  /**
+   * Returns a notice for a user's own backup job that has outlived its service. A job that copies files still runs, but one that dumps a
+   * database needs the service. Jobs that natswarm manages get no notice.
+   */
   ofJob(job: Service, home: Home): readonly Notice[] {
     const { method, service } = backupPlanOf(job.spec.TaskTemplate) ?? {};
     const isLeftOver = this.#isLeftOver(home);

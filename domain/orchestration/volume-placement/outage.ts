@@ -24,6 +24,7 @@ import { isOutdatedCopy, outdatedProblem, nodeArgumentFor } from './marks.ts';
 
 /** Returns until when a task that prefers this node waits for it, in ms since the epoch; 0 if it does not wait. */
 export function awaitedUntil(node: Node | undefined): number {
+  // A node that is drained for a reboot is expected back, unlike other drained nodes.
   if (isRebooting(node) && node?.spec.Availability === 'drain') return Number.POSITIVE_INFINITY;
   if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
     return 0;
@@ -32,6 +33,7 @@ export function awaitedUntil(node: Node | undefined): number {
   return Math.max(expectedUntil(node), (node.outages?.at(-1)?.at ?? 0) + limits.outageGraceMs);
 }
 
+/** Reports whether replicas use separate copies of the volume on several nodes. */
 const isSplit = (view: View, id: string): boolean => homesOf(view.get('home', id)).length > 1;
 
 /** Returns the flag with which `volume release` selects this home; '' if it is the only one. */
@@ -52,7 +54,7 @@ export function adoptionAdvice(
 ): string {
   const [namesake, other] = namesakesOf(view, place);
   if (namesake === undefined) return '';
-  // while the old node is listed, its hostname is ambiguous
+  // With several candidates, the user fills in NODE. While the old node is listed, the hostname is ambiguous, so the ID is used.
   const node = other ? 'NODE' : view.node(place.nodeId) ? namesake.id : place.hostname;
   return `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(node)}". Otherwise `;
 }
@@ -84,7 +86,10 @@ function hostnameAdvice(view: View, { borrowed, description }: Node): string {
     : '';
 }
 
-/** Explains why a task cannot run where its volume is, with the remedies. */
+/**
+ * Explains why a task cannot run where its volume is, with the remedies.
+ * @param refusal the scheduler's reason for rejecting the node, if that is active
+ */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
   const [node, name] = [view.node(copy.nodeId), volumeDisplayName(id)];
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
@@ -163,6 +168,7 @@ export function replacementAdvice(view: View, id: string, lost?: VolumeCopy): st
   const adopt = copy
     ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `
     : '';
+  // A volume that is excluded from backups, and never had one, cannot be restored.
   const fill = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
     return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fill} ${shellWord(name)} --to NODE"`;

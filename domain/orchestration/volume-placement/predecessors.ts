@@ -1,6 +1,6 @@
 /*
  * A host that loses its state gets a new node ID, while the containers of its earlier ID keep running. Docker's swarm mode has no such
- * containers, because they end with its daemon. The rules:
+ * containers, because they stop with its daemon. They are called "predecessors" here. The rules:
  *
  * 1. A container with the ID of one of this swarm's services is stopped, unless the engine's own swarm mode runs it. The leader requests
  *    that when the node becomes ready, and a task of that service does it before its own container is created.

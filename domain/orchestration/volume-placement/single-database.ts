@@ -13,14 +13,15 @@ import { isPerSlot } from './interchangeable.ts';
 import { mountsOf } from './mounts.ts';
 
 /**
- * Returns a database path that has only ever had one replica. A second one would start empty behind the same name, or write to the
- * same files.
+ * Returns the path of the service's database if that has only ever had one replica. Scaling it up is dangerous: a second replica would
+ * start empty behind the same service name, or write to the same files.
  * @param service with the spec that it is about to get
  */
 export function singleDatabasePathOf(view: View, service: Draft<'service'>): string | undefined {
   const { Name, Mode } = service.spec;
   const peak = peakReplicasOf(view.service(service.id));
   if (Mode.Replicated === undefined || peak > 1) return undefined;
+  // A replicated database is meant to have several replicas, and a service that may start without its data is not protected.
   if (isMemberSpec(service.spec) || !waitsForData(view, service)) return undefined;
   const first = firstSlotOf(service);
   const mounts = mountsOf(service).filter(isDatabaseMount);
@@ -34,6 +35,7 @@ export function singleDatabasePathOf(view: View, service: Draft<'service'>): str
   if (common) return common.Target;
   // An image often has a further `VOLUME` around the one that the user has mounted for each slot.
   if (mounts.some(({ Source = '' }) => isPerSlot(Source, first))) return undefined;
+  // Otherwise the database may be in an anonymous volume. If slot 2 has such volumes too, there has been a second replica.
   if (anonymousHomesOf(view, { ...first, slot: 2 }).length > 0) return undefined;
   return anonymousHomesOf(view, first)
     .filter((home) => !blankOf(home))

@@ -45,9 +45,10 @@ export function planMeasurement(
   if (next.copies.length > 0 || ageMs <= limits.emptyHomeRetentionMs)
     return next === home ? [] : [putHome(next)];
   const removal: readonly Change[] = [{ op: 'delete', kind: 'home', id: home.id }];
-  // the marks of deleted volumes must not keep new volumes from being tracked
+  // A record with `wasDeleted` stays longer, as a tombstone that warns the volume's next user. Tombstones go when half of the record
+  // limit is used, so that they do not keep new volumes from being tracked.
   if (!next.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
-  // the results of its backups and tests would be reported for as long as they stay
+  // A tombstone drops all other fields, or the results of the volume's backups and verifications would still be reported.
   const mark: Home = { id: home.id, copies: [], wasDeleted: true };
   if (!sameData(recordOf(home), mark)) return [putHome(mark)];
   return ageMs > limits.deletedHomeRetentionMs ? removal : [];
@@ -72,13 +73,15 @@ function withReport(
 ): Home {
   if (report !== undefined && !isAbsent(view, home, copy, report, now))
     return withMark(view, withObservation(home, copy, report, now), copy, report);
+  // The copy is gone from its disk, or there is no report. Without one, the copy is given up only if its node was removed, and never
+  // if it is the home of a named volume.
   const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
   if (report === undefined && !isRemoved) return home;
   if (!isNeeded(view, home, copy)) return deleted(home, copy);
   return report && copy.confirmedAt !== undefined ? vanished(home, copy) : home;
 }
 
-/** Applies what a node has reported about the mark of a move on its copy. */
+/** Applies a node's report on a move mark: a note on the disk that a move has taken the copy's data to another node (`marks.ts`). */
 function withMark(
   view: View,
   home: Home,
@@ -96,6 +99,7 @@ function withMark(
     wasOutdated || isUnknownMove(report.mark, lastMoveOf(home)) ? report.mark : undefined;
   const task = mark && isHome(copy) ? continuingTask(view, home, copy, mark) : undefined;
   if (!mark || !task) return marked(home, copy, mark);
+  // A task has written to the outdated copy since the move, so it stays in use, and the move's target counts as abandoned.
   const target =
     view.node(mark.nodeId) && (copyOn(home, mark.nodeId) ?? newCopy(view, mark.nodeId, 'found'));
   return continued(home, { ...copy, mark }, userNameOf(view, task), target);
@@ -114,6 +118,7 @@ function isAbsent(
 ): boolean {
   if (size === 'missing') return true;
   const isSame = copy.dataId === undefined ? copy.state !== 'missing' : copy.dataId === dataId;
+  // An empty volume of the same name has taken the place of the recorded one.
   const isStandIn = isHome(copy) && !isSame && (isEmpty ?? copy.state === 'missing');
   const hasAccepted = ({ spec, status, runningAt = 0, localVolumes = [] }: Task): boolean => {
     const expected = localVolumes.find(({ name }) => name === id);

@@ -15,6 +15,7 @@ import { volumePolicyOf } from './claims.ts';
  * At data paths, nodes report such volumes, and the slot's records place its tasks. Those need only the second rule.
  */
 
+// `container.volumes` has the paths of a task's anonymous volumes with stable names, and `unnamedVolumes` those with the engine's names.
 const hasRun = ({ runningAt, status }: Task): boolean =>
   runningAt !== undefined ||
   status.state === 'running' ||
@@ -33,6 +34,7 @@ const mayHaveUnnamedVolumes = (task: Task): boolean =>
   task.status.container?.volumes === undefined &&
   (!keepsAnonymous(task.serviceLabels) || hasAnonymousMount(task));
 
+/** Reports whether the service keeps its anonymous volumes by label, and its volume policy places tasks with their volumes. */
 function followsAnonymous(view: View, serviceId: string): boolean {
   const service = view.service(serviceId);
   return (

@@ -91,6 +91,7 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): void {
   const names = volumesSavedBy(TaskTemplate);
   if (
     Mode.ReplicatedJob?.TotalCompletions !== 1 ||
+    // `pause` takes one or more distinct volumes, and the other methods exactly one.
     names.length !== (plan.method === 'pause' ? new Set(names).size || 1 : 1) ||
     Secrets.length !== 1 ||
     !names.every(isVolumeName)

@@ -124,6 +124,7 @@ const forms = {
 
 /** Parses the route with this name. It is followed by a second route that redirects to it, if its labels request one. */
 function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
+  /** Reads an option from the route's own label, or else from the main route's. `unset` is the value that turns the option off. */
   const read = <T>(option: Option, [parse, expected]: Form<T>, unset?: string): T | undefined => {
     const own = routeLabel(name, option);
     const isOwn = Object.hasOwn(labels, own) || notInherited.includes(option);
