@@ -13,7 +13,7 @@ import { isRebooting } from '../spec/labels/reboot.ts';
 
 /** The progress of moving a node's tasks to other nodes. */
 export interface Evacuation {
-  /** The services whose tasks have yet to leave. */
+  /** The services whose tasks have yet to leave. A "tenant" is a service together with its tasks on this node. */
   readonly leaving: readonly Tenant[];
   /** The services with an unfinished move from this node. */
   readonly moving: readonly Service[];
@@ -21,13 +21,16 @@ export interface Evacuation {
   readonly obstacle: string | undefined;
 }
 
+/** Returns what still has to leave a node before it is rebooted or retired, and what prevents that. */
 export function evacuationOf(view: View, nodeId: string, now: number): Evacuation {
   const tenants = tenantsOf(view, nodeId);
+  // During a reboot, a service with data in a bind mount waits for the node, because another node would not have that data.
   const staysWithData = (service: Service): boolean =>
     isRebooting(view.node(nodeId)) && hasBoundData(view, service);
   const leaving = tenants.filter(
     ({ kind, service }) => kind === 'stateless' && !staysWithData(service),
   );
+  // A move is a rolling update that replaces the tasks whose IDs are in `service.moving`. It is unfinished until that update has ended.
   // A slot in a restart loop soon drops the moved task from its history, so an unknown task counts as this node's.
   const moving = [...view.list('service')].filter(
     (service) =>
@@ -41,6 +44,7 @@ export function evacuationOf(view: View, nodeId: string, now: number): Evacuatio
   return { leaving, moving, obstacle: obstacles.find(Boolean) };
 }
 
+/** Returns an obstacle if the service's moved tasks fail on their new nodes, or undefined if the move is going well. */
 function failedMove(view: View, service: Service, now: number): string | undefined {
   const moved = [...view.tasksOfService(service.id)].filter(
     ({ specVersion }) => specVersion === service.specVersion,
@@ -63,7 +67,9 @@ export const pausedUpdateAmong = (view: View, tenants: readonly Tenant[]): strin
 
 /** Returns an obstacle if the service's update is paused: its old tasks run, but their replacements would get the spec that has failed. */
 function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefined {
+  // A paused move is reported by `failedMove`. A "gated" update has not passed its job, canary or URL check yet.
   if (!isPaused(service) || service.moving || isGated(service) || isJob(service)) return undefined;
+  // The tasks of a replicated database restart with their old spec while its update is paused, so they can move safely.
   if (keepsOldVersions(service)) return undefined;
   const [check, { Name }] = [new DirtyCheck(service), service.spec];
   return tasks.some((task) => check.isDirty(task, view.node(task.nodeId)))

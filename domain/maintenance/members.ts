@@ -18,7 +18,10 @@ import { refillNote } from '../volumes/discovery/consequences.ts';
 import { listed } from '../common/words.ts';
 import { crowdingOf } from './member-advice.ts';
 
-/** Explains why the members on this node may not stop now. */
+/**
+ * Explains why the members on this node may not stop now, or returns undefined if they may.
+ * @param isLastCheck The stop would follow at once, so the status reports that are due from other members must have arrived.
+ */
 export const obstacleOn = (
   view: View,
   nodeId: string,
@@ -45,6 +48,7 @@ export function warningsOn(view: View, nodeId: string, now: number): readonly st
   });
 }
 
+/** Returns how many members of the service's database are up, for the API. Returns undefined if the service is not part of one. */
 export function quorumStatusOf(
   view: View,
   { id, spec }: Service,

@@ -32,9 +32,14 @@ export interface GoType<T> {
 /** One field of a struct. If `IsAlwaysPresent` is true, the field is always in the result. */
 export interface StructField<T, IsAlwaysPresent extends boolean = boolean> {
   readonly type: GoType<T>;
-  /** `always`: zero value when absent. `given`: a pointer, present when not null. `full`: Go's omitempty. */
+  /**
+   * When the field is in the result. `always`: in any case. `given`: if the input has it and it is not null, like a Go pointer.
+   * `full`: if its value is not empty, like Go's `omitempty`.
+   */
   readonly keep: 'always' | 'given' | 'full';
+  /** The value of an `always` field that the input lacks. */
   readonly absent: T | undefined;
+  /** The first minor API version with this field: 41 for 1.41, and 0 for all versions. */
   readonly since: number;
   /** Carries the type parameter for the compiler. It is never set at run time. */
   readonly isAlwaysPresent?: IsAlwaysPresent;
@@ -109,6 +114,7 @@ function scalar<T>(name: string, zero: T, schema: JsonSchema, read: GoType<T>['r
 export const textType = (name = 'string'): GoType<string> =>
   scalar(name, '', { type: 'string' }, (value, reading) => {
     if (typeof value !== 'string') throw new Mismatch(kindOf(value), name);
+    // A UTF-16 code unit takes at most three bytes in UTF-8.
     addSize(reading, beyondAscii.test(value) ? value.length * 3 : value.length);
     return value;
   });
@@ -138,6 +144,7 @@ function integer(name: string, least: number, most: number): GoType<number> {
     if (!Number.isInteger(n) || n < least || n > most)
       throw new Mismatch(`number ${numberText(n)}`, name);
     addSize(reading, 0);
+    // Adding 0 turns -0 into 0.
     return Math.min(n, largest) + 0;
   });
 }
@@ -243,12 +250,14 @@ export const nullable = <T>(type: GoType<T>): StructField<T | null, true> => ({
   absent: null,
   since: 0,
 });
+/** Declares a pointer field that is left out if it is absent or null. A zero value is kept. */
 export const pointer = <T>(type: GoType<T>, since = 0): StructField<T, false> => ({
   type,
   keep: 'given',
   absent: undefined,
   since,
 });
+/** Declares a field that is left out if it is absent, zero or empty. */
 export const omitEmpty = <T>(type: GoType<T>, since = 0): StructField<T, false> => ({
   type,
   keep: 'full',
@@ -278,6 +287,7 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
       if (i === undefined || item === undefined) continue;
       const field = slots[i]?.field as StructField<unknown>;
       if (item === null) {
+        // For `readerOf`, a null in a field that is not nullable counts as a skipped part, so that it returns the cleaned copy.
         if (reading.skipped !== undefined && field.absent !== null) reading.skipped += 1;
         continue;
       }
@@ -340,6 +350,7 @@ export function readerOf<T extends object>(type: GoType<T>): (value: unknown) =>
   return (value) => {
     if (typeof value !== 'object' || value === null) return type.zero;
     if (known.has(value)) return value as T;
+    // Stored values keep the fields of all API versions, and the size limit does not apply to them.
     const reading = {
       minor: Number.POSITIVE_INFINITY,
       bytes: Number.NEGATIVE_INFINITY,

@@ -43,6 +43,7 @@ export interface Port {
   readonly PublishedPort?: number;
   readonly PublishMode?: string;
 }
+/** A service's reference to a secret or a config. */
 interface Reference {
   readonly File?:
     | {
@@ -163,6 +164,7 @@ export interface ApiNetwork {
   readonly Labels?: Labels | null;
 }
 
+/** A secret or a config. */
 export interface ApiFile {
   readonly ID: string;
   readonly Spec: {

@@ -9,7 +9,7 @@ export const diskConsumers = {
   leftovers: ['leftover copies of volumes', 'natswarm volume prune'],
 } as const;
 
-/** A disk stops being low only well above its limit. */
+/** A disk that was low must have this multiple of the limit free before it counts as recovered, so that it does not flap. */
 const hysteresis = 1.25;
 
 /**

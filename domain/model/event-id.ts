@@ -27,6 +27,7 @@ export const generationOf = (id: string): number => (isEventId(id) ? Number.pars
  */
 export const gapId = (generation: number, index: number): string => `${generation}.${index}.gap`;
 
+/** A position without a part is the end of its record, and so is later than all of its parts. */
 const end = Number.POSITIVE_INFINITY;
 
 export const isLater = (place: RecordPlace, than: RecordPlace): boolean =>

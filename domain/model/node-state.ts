@@ -22,6 +22,7 @@ export function absenceOf({
   meta,
 }: Node): Absence | undefined {
   if (status.state !== 'down') return undefined;
+  // `heldUntil` is when the next task's grace period ends. The stored absence is current only if it has the same value as the node.
   if (absence !== undefined && absence.heldUntil === heldUntil) return absence;
   if (heldUntil === undefined) return undefined;
   // A leader of version 0.2 began this grace period without recording an absence, so one is derived from the other fields.
@@ -77,6 +78,7 @@ export const takesClients = (node: Node | undefined): boolean =>
   node !== undefined &&
   (node.status.state !== 'down' || (isInStopGrace(node) && !isUnresponsive(node)));
 
+/** Reports whether the node is down, or has been removed. */
 export const isDown = (node: Node | undefined): boolean =>
   node === undefined || node.status.state === 'down';
 

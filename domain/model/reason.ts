@@ -13,7 +13,10 @@ export const needsUpgrade = 'needs an upgrade: run "natswarm node upgrade"';
 export const secondReplicaText = (path: string): string =>
   `a second replica would start with an empty ${path}, or write to the same files as the first. If the replicas form a cluster, give each its own volume, such as data-{{.Task.Slot}}. If they need no common data, or may share the files, set the service label natswarm.volumes=prefer`;
 
-/** The kinds of reasons, each with its text. The parameters of a row are the fields of its kind; times are ms since 1970 (UTC). */
+/**
+ * The kinds of reasons, each with its text. If the text is a function, its parameter declares the fields that a reason of this kind has.
+ * Times are ms since 1970 (UTC).
+ */
 const texts = {
   // services
   'tasks-not-created': 'waiting for tasks to be created',
@@ -24,6 +27,7 @@ const texts = {
   'old-task-stopping': 'waiting for the old task to stop',
   'sole-writer': ({ node }: OfNode) =>
     `node ${node} is down, but its task may still run, and a second one would write to the same storage. Start natswarm there, or stop the container. If the wait continues, stop all service containers on that node, and only then run "docker node update --availability drain ${shellWord(node)}"`,
+  // When a service with local data is scaled down, a surplus replica keeps running in place of a remaining one that is not healthy.
   'stand-in': 'a higher slot stays until a lower one is healthy',
   'earlier-run-stopping': 'waiting for the previous run to stop',
   'job-queued': 'waiting for earlier jobs of its template',

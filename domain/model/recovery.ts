@@ -6,13 +6,13 @@ export interface Recovery extends Stored {
   readonly settings: RecoverySettings;
   /** When recovery was enabled, ms; absent while it is disabled. */
   readonly enabledAt?: number;
-  /** It was enabled by a version that tracks directories. */
+  /** It was enabled by a version that tracks bind-mounted directories like volumes. Otherwise, their backups need the user's consent. */
   readonly coversDirectories?: true;
   /** Names the repositories of the state and the images, so that swarms can share a bucket. */
   readonly repositoryId: string;
   /** The password of the state's repository. Only managers have it, and it is never rotated. */
   readonly stateKey: string;
-  /** The `storageDigest` of the last recovery file. */
+  /** The digest of the backup storage's location and credentials in the last recovery file. It shows when that file is outdated. */
   readonly exported?: number;
   /** When the state and the images are backed up next, ms; absent until it is computed. */
   readonly nextRunAt?: number;

@@ -39,7 +39,7 @@ export interface Release extends Stored {
   readonly number: number;
   /** It repeats the release with the same number, changing at most replica counts, and is not part of the history. */
   readonly isRepeat?: true;
-  /** It has not changed the stack: it is fetching its images, or has ended meanwhile. Nothing can return to it. */
+  /** It has not changed the stack: it is still fetching its images, or has ended during that. It cannot be the target of a rollback. */
   readonly isUnapplied?: true;
   /** The command to carry out once the images are fetched. */
   readonly request?: ReleaseRequest;
@@ -88,6 +88,7 @@ export interface Release extends Stored {
   readonly queue?: readonly {
     readonly key: string;
     readonly until: number;
+    /** The number of a release that has gone ahead of this deploy, which is then refused. */
     readonly overtakenBy?: number;
   }[];
   /** On the newest release: since when the stack has no services. */
@@ -155,16 +156,19 @@ export interface ReleaseFailure {
     readonly text: string;
     /** A task waited for a node with its volume, so the text may advise to give that data up. */
     readonly awaitsVolume?: true;
-    /** How many replicas of an excused service were healthy at the end. Earlier versions do not record that. */
+    /** For an excused service (see `isExcused`): how many replicas were healthy at the end. Earlier versions do not record that. */
     readonly well?: number;
   }[];
-  /** All these services are excused (`domain/releases/excuses.ts`), so the release has kept its changes. */
+  /**
+   * All these services are "excused": the release has not changed them, and they already lacked replicas (`domain/releases/excuses.ts`).
+   * So the release has kept its changes.
+   */
   readonly isExcused?: true;
   /** An earlier failed release may have broken an excused service, so this release is not good either. */
   readonly isUnproven?: true;
 }
 
-/** The services that a release does not change, with their replicas when it was applied. */
+/** The services that a release does not change, with their healthy (`well`) and desired (`wanted`) replicas when it was applied. */
 export interface UnchangedServices {
   readonly countedAt: number;
   readonly services: readonly {

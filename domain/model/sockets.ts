@@ -13,8 +13,9 @@ export interface TaskSockets {
 }
 
 /**
- * Whether a port responds to HTTP probes. `awaited`: no response yet. `overdue`: none for minutes. `unknown`: see `isClosed`. Reports
- * that version 0.2 has stored also have `unknown` and `unconfirmed` if no proxy could send a probe.
+ * Whether a port responds to HTTP probes. `awaited`: no response yet. `given`: it has responded. `overdue`: no response for minutes.
+ * `unknown`: it closes the connection without a response (`isClosed`). Reports that version 0.2 has stored also have `unknown` and
+ * `unconfirmed` if no proxy could send a probe.
  */
 export const responseStates = ['awaited', 'given', 'overdue', 'unconfirmed', 'unknown'] as const;
 

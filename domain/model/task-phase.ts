@@ -20,6 +20,7 @@ export const isStopping = (task: Task | undefined): boolean =>
 /** Reports whether the task's node has put it into service, and has not reported it unhealthy since. */
 export const passesChecks = (task: Task): boolean => task.isServing === true && !isUnhealthy(task);
 
+/** Reports whether a task should run, and waits for the scheduler. */
 export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);
 

@@ -18,6 +18,8 @@ import {
   uint64,
 } from './decode.ts';
 
+// Each `struct` mirrors a Go type, whose name appears in error messages. `always`, `nullable`, `pointer` and `omitEmpty` say when a field
+// is kept, as in Go's JSON. A number after a field's type is the first API version that has the field: 41 means 1.41.
 const limit = struct('swarm.Limit', {
   NanoCPUs: omitEmpty(int64()),
   MemoryBytes: omitEmpty(int64()),

@@ -35,6 +35,7 @@ export function hasIssuer(node: Node, { subject, publicKey }: IssuerId): boolean
 export function planRotation(view: View, ctx: RotationContext): RotationPlan {
   const cluster = view.cluster();
   if (cluster === undefined) return { changes: [], renew: [] };
+  // `formerRoots` are the roots of cancelled rotations. Nodes that have a certificate of one must renew too, to return to the present root.
   const { rootRotation, formerRoots } = cluster;
   if (rootRotation === undefined && formerRoots === undefined) return { changes: [], renew: [] };
   const wanted = ctx.ca.issuerOf(wantedRootPem(cluster));
@@ -80,6 +81,7 @@ function nextBatch(unrenewed: readonly Node[], now: number): RotationPlan {
   };
 }
 
+/** Completes a rotation: the new root replaces the old one, and the swarm gets new join tokens. */
 function finish({ id, rootRotation }: Cluster, ctx: RotationContext): Plan {
   if (rootRotation === undefined) return { changes: [] };
   const { certPem, keyPem } = rootRotation;

@@ -5,6 +5,7 @@ import type { IssuerId } from './ports.ts';
 
 /** How long before their issuance certificates become valid (swarm-compat §4.9), ms. */
 const backdateMs = 3_600_000;
+/** Fractions of a certificate's lifetime. It is renewed between `least` and `most`, and is overdue from `late` on. */
 const lifeShare = { least: 0.5, most: 0.8, late: 0.9 } as const;
 const retry = { firstMs: 5_000, maxMs: 3_600_000 } as const;
 

@@ -39,6 +39,7 @@ export function caAfter(cluster: Cluster, request: CaRequest, ctx: CaContext): C
     throw invalid('could not parse the desired CA certificate');
   const present = ctx.ca.normalize(cluster.rootCa.certPem);
   const input: RotationInput = { cluster, request, ctx, present, desired };
+  // An empty key means that only external CAs have the present root's key. The request must supply it, or one of them must respond.
   if (cluster.rootCa.keyPem === '') {
     if (desired === present && request.signingKey !== '') return withRestoredKey(input);
     requireExternalCa(input, present, 'current');
@@ -67,6 +68,7 @@ function withRestoredKey(input: RotationInput): CaState {
   return keepPresentRoot(input, read.keyPem);
 }
 
+/** Handles a request without a root certificate. `docker swarm ca --rotate` changes `ForceRotate` to request a generated root. */
 function afterNoCertificate(input: RotationInput): CaState {
   const { cluster, request, ctx } = input;
   if (request.forceRotate !== (cluster.spec.CAConfig.ForceRotate ?? 0))
@@ -77,6 +79,7 @@ function afterNoCertificate(input: RotationInput): CaState {
   return stateOf(cluster);
 }
 
+/** Handles a request with a root certificate (`docker swarm ca --rotate --ca-cert`). Without a key, an external CA must have it. */
 function afterCertificate(input: RotationInput): CaState {
   const { cluster, request, ctx, desired, present } = input;
   const read = ctx.ca.readRoot(desired, request.signingKey);
@@ -90,6 +93,7 @@ function afterCertificate(input: RotationInput): CaState {
   if (read.issuer.publicKey === ctx.ca.issuerOf(present).publicKey)
     throw invalid('Cannot update to a cert with an identical key');
   const { rootRotation } = cluster;
+  // A rotation to this root is already running. It continues, with the key of this request.
   if (rootRotation !== undefined && ctx.ca.normalize(rootRotation.certPem) === desired)
     return { ...stateOf(cluster), rootRotation: { ...rootRotation, keyPem: read.keyPem } };
   return beginRotation(input, { certPem: desired, keyPem: read.keyPem });

@@ -23,6 +23,7 @@ export const noBackoff: ElectionBackoff = { attempts: 0, notBefore: 0, calmSince
 const slowMs = 150;
 /** Enough time for the servers' own election, which begins after 4 s to 9 s. */
 const ownElectionMs = 15_000;
+/** The pause before the next forced election, indexed by the number of attempts so far. Further attempts wait for `pauseMsMax`. */
 const pausesMs = [0, 300, 1_000, ownElectionMs];
 const pauseMsMax = 60_000;
 /** Attempts are forgotten when the log has had no stall for this much longer than their pause. */
@@ -58,7 +59,10 @@ export function electionForced(backoff: ElectionBackoff, now: number): ElectionB
   return { ...backoff, attempts, notBefore: now + pauseAfter(attempts), stall: 'forced' };
 }
 
-/** Records a server's response time. A slow response postpones the first election. After one, it shows that another would fail too. */
+/**
+ * Records a server's response time. A slow response postpones the stall's first forced election. If one was already forced, a slow
+ * response shows that another would fail too, so no more are forced in this stall.
+ */
 export function serverResponded(
   backoff: ElectionBackoff,
   tookMs: number,

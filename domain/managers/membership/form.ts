@@ -11,6 +11,7 @@ import type { View } from '../../store/view.ts';
 /** The log's generation and topology if the cluster's state records none. */
 export const firstForm: LogForm = { generation: 1, form: 'alone' };
 
+/** Returns the log's present generation and topology. It is `closed` once the state names the next generation. */
 export const formOf = (view: View): LogForm & { readonly closed: boolean } => {
   const log = view.cluster()?.log ?? firstForm;
   return { generation: log.generation, form: log.form, closed: 'next' in log };
@@ -39,6 +40,7 @@ export const bestInformedFirst = <T extends { readonly offer: ReportedPosition }
 ): readonly T[] =>
   [...found].sort(({ offer: a }, { offer: b }) => b.generation - a.generation || b.index - a.index);
 
+/** A manager that has reported its addresses, and so takes part in the log. */
 export type PlacedManager = Node & { readonly manager: ManagerPlace };
 const isPlaced = (node: Node): node is PlacedManager => node.manager !== undefined;
 
@@ -68,6 +70,7 @@ export interface RoutePeer {
   readonly bus: string;
   /** `host:port` for the servers of other managers. */
   readonly route: string;
+  /** Digests of the public keys with which its server may connect. */
   readonly pins: readonly string[];
 }
 
@@ -85,6 +88,7 @@ export const routePeers = (view: View): readonly RoutePeer[] =>
 export function enterGeneration(view: View, self: string, form: LogForm): readonly Change[] {
   const cluster = view.cluster();
   const now = cluster?.log ?? firstForm;
+  // Nothing changes if the state already records this generation, and has not closed it.
   if (cluster === undefined || (now.generation === form.generation && !('next' in now))) return [];
   const left = form.form === 'several' ? [] : placedManagers(view).filter(({ id }) => id !== self);
   return [

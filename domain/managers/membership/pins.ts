@@ -21,11 +21,13 @@ export function pinsAfter(
   const isRecent = (pin: string, ms: number): boolean => now - (pinsSeenAt[pin] ?? 0) < ms;
   const ordered = [...pins.filter((pin) => !current.includes(pin)), ...current];
   const isSame = ordered.length === pins.length && ordered.every((pin, i) => pin === pins[i]);
+  // To save writes, unchanged pins get new timestamps only after half of their retention time.
   if (isSame && current.every((pin) => isRecent(pin, limits.formerKeyRetentionMs / 2)))
     return undefined;
   const former = ordered
     .slice(0, -current.length)
     .filter((pin) => isRecent(pin, limits.formerKeyRetentionMs));
+  // The negative index keeps the newest former pins that fit beside the current ones.
   const next = [...former.slice(current.length - limits.pinnedKeysMax), ...current];
   return {
     pins: next,

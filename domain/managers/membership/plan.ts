@@ -27,6 +27,7 @@ export interface LogServer {
   /** The last record in its replica; 0 if the replica is out of service, and absent if that is unknown. */
   readonly lastRecord?: number | undefined;
 }
+/** The state of the log's servers, as JetStream reports it. The "group" below is the Raft group of these servers. */
 export interface LogSurvey {
   /** The configured number of copies. */
   readonly replicas: number;
@@ -78,15 +79,16 @@ export function planMembers(view: View, self: string, survey: LogSurvey | undefi
   const staying = placed.filter((node) => !isLeaving(node));
   if (shouldYieldLeadership(view, self)) return { step: 'yield' };
   const isSelfLeaving = going.some(({ id }) => id === self);
+  // The last manager cannot leave, because nobody would hold the log.
   if (isSelfLeaving && staying.length === 0) return none;
-  // no manager leaves before the one that takes over can vote
+  // A leader that is leaving gets here only if its successor cannot vote yet. Until it can, no manager leaves.
   const leaving = isSelfLeaving ? [] : going;
   return form === 'alone'
     ? planStandalone(self, staying, leaving)
     : planClustered(view, self, staying, leaving, survey);
 }
 
-/** Plans the next step for a standalone log. */
+/** Plans the next step for a standalone log: it releases a leaving manager, or switches to a clustered log for a second manager. */
 function planStandalone(
   self: string,
   staying: readonly PlacedManager[],
@@ -107,19 +109,22 @@ function planClustered(
   if (survey === undefined) return wait({ kind: 'log-servers-silent' });
   const unknown = survey.servers.find((server) => isUnknownServer(view, server, survey.servers));
   if (unknown !== undefined) return { step: 'forget', server: unknown.peer };
+  // A server whose node is no longer a manager is still online. It can be removed once it has stopped.
   const left = survey.servers.find(({ nodeId }) => nodeId !== '' && isGone(view, nodeId));
   if (left !== undefined) return wait({ kind: 'log-server-stopping', node: left.nodeId });
   const departures = inOrder(going, survey).map((node): MemberStep => {
     const others = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
+    // If only one voter would remain, the log becomes standalone instead of losing a server.
     return others.length === 1 ? { step: 'close', form: 'alone' } : planDeparture(node, survey);
   });
   const [first, ...more] = departures;
   if (first !== undefined && first.step !== 'wait') return first;
-  // a step that waits may only be waiting for the removal of another server
+  // The first departure may be waiting for the removal of another leaving server, so such a removal goes ahead of it.
   const next = more.find(({ step: each }) => each === 'mark-leaving' || each === 'forget') ?? first;
   if (next !== undefined) return next;
   const step = planReplicas(survey);
   if (step.step !== 'none' || survey.leader !== self) return step;
+  // Nothing else is left to do, but this node leads both the swarm and the log. Another server should lead the log if one is online.
   const others = survey.servers.some(({ nodeId, online }) => nodeId !== self && online);
   return others && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
 }
@@ -130,7 +135,7 @@ function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep
   const count = Math.min(replicasMax, eligibleCount);
   if (count === replicas) return none;
   if (unsettledUp !== undefined) return waitSettled(unsettledUp);
-  // the number only falls after servers have left
+  // Copies are added one at a time. The number falls only after servers have left, and then in one step.
   return { step: 'replicas', count: Math.min(replicas + 1, count) };
 }
 

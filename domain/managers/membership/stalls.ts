@@ -31,9 +31,11 @@ export function nextStall(
   // a manager that has lost its disk has two servers for a while
   const { lastRecord, copy } = own.find(({ online }) => online) ?? own[0] ?? {};
   if (writeError) return compact({ since: before?.since ?? now, lastRecord, error: writeError });
+  // A server that holds no replica of a working log has nothing to fall behind with.
   if (copy === 'none' && survey?.leader) return undefined;
   // unknown progress neither confirms a stall nor ends a confirmed one
   if (lastRecord === undefined) return manager.stall;
+  // A replica is current if no other one is ahead of it. One that is behind starts a new wait whenever it advances.
   if (servers.every((other) => (other.lastRecord ?? 0) <= lastRecord)) return undefined;
   return { since: before?.lastRecord === lastRecord ? before.since : now, lastRecord };
 }

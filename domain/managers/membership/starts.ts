@@ -33,6 +33,7 @@ export const isStart = ({ number, id }: { number?: unknown; id?: unknown }): boo
 export function rollbackEvidence(own: OwnDisk, seen: DiskMark | undefined): string | undefined {
   const last = own.starts.at(-1);
   if (seen === undefined || last === undefined) return undefined;
+  // `last` is the present start, which this boot has added. The disk's history ended one start earlier.
   if (seen.number > last.number)
     return rollbackText(
       `they saw server start ${seen.number}, but the disk ends at start ${last.number - 1}`,
@@ -55,7 +56,10 @@ const isInLaterGeneration = ({ generation }: OwnDisk, seen: DiskMark): boolean =
 const rollbackText = (seen: string): string =>
   `other managers have seen a newer state of this disk (${seen})`;
 
-/** Merges a new report about a disk with the known one. A newer start replaces it. */
+/**
+ * Returns the later of the known mark and a newly reported one: by start, then by generation, and then by record.
+ * A report with the same start number but another ID is ignored, because the known mark is the proof of that rollback.
+ */
 export function laterMark(seen: DiskMark | undefined, reported: DiskMark): DiskMark {
   if (seen === undefined || reported.number > seen.number) return reported;
   if (reported.number < seen.number || reported.id !== seen.id) return seen;

@@ -99,6 +99,7 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
 export function destinationIn(text: string, given?: TargetType): Destination {
   const variables = variablesIn(envLines(checkedText(text, 'the secret')), envValue);
   const url = variables.get('URL') ?? '';
+  // In `smtp://host?name=a@b`, the `@` belongs to a query parameter, and is not the end of a login.
   const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
   if (hasTruncatedLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
   return destinationFrom(variables, given);
@@ -159,6 +160,7 @@ export function checkSecret(text: string, target: Reader): readonly string[] {
   const { type, url, signingKey } = destinationFor(text, target);
   const isLiteral = legacyVariables(text, target) !== undefined;
   const warnings = [...(isLiteral ? commentWarnings(text) : []), ...loginWarnings(url)];
+  // The Standard Webhooks specification writes a signing key as `whsec_`, followed by base64.
   if (type === 'webhook' && !signingKey.startsWith('whsec_'))
     warnings.push(
       'SIGNING_KEY does not begin with whsec_, so Standard Webhooks libraries reject the signature by default. See docs/alerts.md#webhook-signatures',

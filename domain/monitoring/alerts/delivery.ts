@@ -19,7 +19,7 @@ export interface Message {
   readonly id: string;
   readonly status: 'firing' | 'resolved' | 'test' | 'heartbeat';
   readonly alerts: readonly Alert[];
-  /** In the retry of a deferred mail: the only recipients that get it. */
+  /** In the retry of a deferred mail: the IDs of the only recipients that get it. */
   readonly recipients?: readonly number[];
 }
 
@@ -51,7 +51,8 @@ const isEvent = ({ kind }: Alert): boolean => kind === 'release-failed';
 function unsentMessageFor({ told }: AlertTarget, open: readonly Alert[]): Message | undefined {
   const resolved = without(told, open).filter((alert) => !isEvent(alert));
   const firing = without(open, told);
-  // Firing alerts go first, so that an outage that passes to another alert never looks resolved, unless `told` is at its limit.
+  // Firing alerts go first, so that an outage that passes to another alert never looks resolved. Only if `told` is at its limit do
+  // resolutions go first, to make room in it.
   const isFiring =
     firing.length > 0 && (resolved.length === 0 || told.length < limits.alertsOpenMax);
   const status = isFiring ? 'firing' : 'resolved';
@@ -146,6 +147,7 @@ function withDeliveryResult(
     ? target.test && compact({ ...target.test, isDone: true, error })
     : target.test;
   if (error === undefined) {
+    // The message's alerts leave `told`, and firing ones are then appended again. Closed events leave it too, as they get no resolution.
     const ended = [...alerts, ...without(told, open).filter(isEvent)];
     const known = [...without(told, ended), ...(status === 'firing' ? alerts : [])];
     // only the first of a series of heartbeats is written to the state

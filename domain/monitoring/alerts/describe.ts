@@ -16,6 +16,7 @@ function withoutOutput(view: View, text: string): string {
     const plan = backupPlanOf(spec);
     return plan && !copiesFiles(plan.method) && status.state === 'failed' ? (status.err ?? []) : [];
   });
+  // The longest errors are replaced first, because a shorter one may be a part of them.
   return errors
     .sort((a, b) => b.length - a.length)
     .reduce((rest, error) => rest.replaceAll(error, 'its dump has failed'), text);
@@ -26,6 +27,7 @@ export function listableEffects(effects: readonly Problem[]): readonly Problem[]
   let length = 0;
   const listable: Problem[] = [];
   for (const effect of effects) {
+    // The title of a grouped problem, such as "3 services …", would not name what is affected.
     if (effect.ids.length > 1) continue;
     length += titleOf(effect).length + 2;
     if (length < lengthMax.effects) listable.push(effect);

@@ -12,6 +12,7 @@ export interface Envelope extends Message {
 const timeText = (at: number): string =>
   `${new Date(at).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 
+/** An alert has an `ending` if it was closed without a recovery, for example because its service was removed. */
 const verdictOf = ({ ending }: Alert): string => (ending ? 'Closed' : 'Resolved');
 
 export function subjectOf({ status, alerts, swarm }: Envelope): string {
@@ -30,6 +31,7 @@ export function bodyOf(
   measure = (text: string): number => text.length,
 ): string {
   if (alerts.length === 0) return 'This is a test. Alerts of this swarm will arrive here.';
+  // A cut may split a surrogate pair, whose first half (`\p{Cs}`) is then dropped.
   const cut = (text: string, most: number): string =>
     text.length > most ? `${text.slice(0, most).replace(/\p{Cs}$/u, '')}…` : text;
   const paragraph = (alert: Alert, most: number): string => {
@@ -39,6 +41,7 @@ export function bodyOf(
     const times = `From ${timeText(since)} until ${timeText(at)}.`;
     return `${verdictOf(alert)}: ${cut(title, most)}\n${ending ?? times}`;
   };
+  // Shorten the limit for each part by a fifth until the whole text fits.
   for (let most = 1_200; ; most = Math.floor(most * 0.8)) {
     const text = alerts.map((alert) => paragraph(alert, most)).join('\n\n');
     if (measure(text) <= lengthMax || most === 0) return text;

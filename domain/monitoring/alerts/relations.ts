@@ -73,12 +73,13 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
     [...view.list('node')].some(isRebooting)
   )
     return plannedMs.unstarted;
+  // A missing leader and a failing domain may result from the reboot of any node. Other problems must name the rebooting node.
   const isOfReboot =
     kind === 'no-leader' || kind === 'domain-failing'
       ? [...view.list('node')].some(isRebooting)
       : nodes.some(([, id]) => isRebooting(view.node(id)));
   if (isOfReboot) return plannedMs.interrupted;
-  // The backup is only waiting for its turn.
+  // A backup job without failed tasks (`missing` is 0) is only overdue, and may be waiting for its turn.
   if (kind === 'backup-failed' && ids.length > 0 && missing === 0) return plannedMs.unstarted;
   if (kind !== 'service-short') return undefined;
   const services = ids.flatMap((id) => view.service(id) ?? []);
@@ -115,7 +116,7 @@ function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number)
  */
 export function isUndecided(view: View, subject: string, kind: string, now: number): boolean {
   const [noun, id] = splitSubject(subject);
-  // a drain silences a node, but does not bring it back
+  // Draining a node that is down hides its problem, but the node has not recovered.
   if (noun === 'node' || noun === 'network-failing')
     return view.node(id) !== undefined && !isNodeUp(view, id);
   if (noun === 'data-path-blocked') return isPathUndecided(view, id);
@@ -123,6 +124,7 @@ export function isUndecided(view: View, subject: string, kind: string, now: numb
   if (service === undefined) return false;
   if (noun === 'update') return isActive(service);
   if (noun === 'job-failed' || noun === 'backup-failed') return isJobRunning(view, service);
+  // `down/<id>` is the extra subject of a service that has no running task at all.
   if (noun !== 'service' && noun !== 'down') return false;
   const isLoop = kind === 'tasks-failing';
   const slots = slotsInUse(view, service);
@@ -132,6 +134,7 @@ export function isUndecided(view: View, subject: string, kind: string, now: numb
   );
 }
 
+/** Explains why a service's problem has gone without a recovery, or returns undefined if the service works again. */
 function endingOfService(
   view: View,
   service: Service | undefined,
@@ -146,6 +149,7 @@ function endingOfService(
     : 'The service has no running task, and needs none now.';
 }
 
+/** Explains why a subject's problem has gone without a recovery, or returns undefined if the subject works again. */
 function endingOfSubject(view: View, subject: string, now: number): string | undefined {
   const [noun, id] = splitSubject(subject);
   if (noun === 'node' || noun === 'network-failing')
@@ -158,9 +162,11 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
     return domainsOf(view, now).some(({ ID }) => ID === id) ? undefined : 'Its route was removed.';
   if (noun === 'volume-left-behind')
     return 'Its copy was adopted or pruned, or its node was removed. A removed node keeps it on its disk.';
+  // These two kinds may have a display name, such as "This manager", instead of the ID of a job or a node.
   if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id), now);
   if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
   if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
+  // A `home` record lists the copies of a local volume, and `homesOf` returns those that tasks use.
   const home = [...view.list('home')].find((one) => `volume ${volumeDisplayName(one.id)}` === id);
   const isBack = (home ? homesOf(home) : []).some(
     ({ state, nodeId }) => state === 'live' && isNodeUp(view, nodeId),

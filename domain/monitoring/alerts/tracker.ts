@@ -20,6 +20,7 @@ const reservedForCritical = 10;
 
 /** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
 interface Sighting {
+  /** When this manager first observed it. */
   readonly firstAt: number;
   /** When its first problem began. One outage may pass through several problems and alerts. */
   readonly since: number;
@@ -35,10 +36,14 @@ const upgraded = (alert: Alert): Alert =>
     ? { ...alert, subjects: alert.subjects.map((one) => one.replace(/^service\//, 'update/')) }
     : alert;
 
+/** Returns all subjects that these alerts mention, as their own or as effects. */
 const namedIn = (alerts: readonly Alert[]): ReadonlySet<string> =>
   new Set(alerts.flatMap(({ subjects, effects }) => [...subjects, ...effects]));
 
-/** Returns the subjects that need no new alert. The alert for a flapping node covers its brief outages, but not one that lasts. */
+/**
+ * Returns the subjects that need no new alert, because an open one mentions them.
+ * The alert for a flapping node (`node-resting`) covers its brief outages, but not one that lasts.
+ */
 function coveredBy(
   open: readonly Alert[],
   problems: readonly Problem[],
@@ -111,6 +116,7 @@ export class AlertTracker {
     return open;
   }
 
+  /** Updates the sightings with the problems of this check, and forgets the subjects that have recovered. */
   #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
     const sightings = this.#sightings;
     // a new leader assumes that the stored alerts still hold, so an election resolves none
@@ -170,6 +176,7 @@ export class AlertTracker {
       fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one));
     // routine work may excuse the cause for longer than an outage may go unreported
     const hasWaitedEnough = ({ since }: Dated): boolean => now - since >= plannedMs.interrupted;
+    // These effects are due, but no alert of this check lists them, because their cause is not due or is an effect itself.
     const unnamed = due.filter((one) => explained.has(one) && !named.has(one));
     const alone = unnamed.filter((one) => hasWaitedEnough(one) || !awaitsCause(one));
     return [
@@ -182,6 +189,7 @@ export class AlertTracker {
     return Math.min(...subjects.map((one) => this.#sightings.get(one)?.[time] ?? 0));
   }
 
+  /** Reports whether a problem has lasted long enough for an alert. Routine work, such as a reboot or a deploy, extends that time. */
   #isDue(view: View, problem: Dated, now: number): boolean {
     // after an election, the stored state looks worse than it is until the nodes have reported
     const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;

@@ -22,7 +22,9 @@ export class Backlog {
   #lastSentAt = Number.NEGATIVE_INFINITY;
   /** How many bytes the task had written by the time `at` that were not read yet. */
   #unread = { at: Number.NEGATIVE_INFINITY, bytes: 0 };
+  /** The final size of the backlog that was measured before `#unread`. */
   #previousBytes = 0;
+  /** The output that is being collected to measure the rate of writing. */
   #sample: { readonly since: number; bytes: number } | undefined;
   /** How long the last two complete samples took to write. One of them may include a pause of the task. */
   #samplesMs: readonly number[] = [];
@@ -32,7 +34,9 @@ export class Backlog {
     return this.#lastTime;
   }
 
+  /** Records a line that the task wrote at `time`, and that the node sent at `sentAt`. */
   add(time: number, bytes: number, { sentAt }: Delivery): void {
+    // All lines up to `#unread.at` have been counted, so a new measurement begins: of the lines written before this one was sent.
     if (time > this.#unread.at) {
       this.#previousBytes = this.#unread.bytes;
       this.#unread = { at: sentAt, bytes: 0 };

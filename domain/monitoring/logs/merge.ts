@@ -33,6 +33,7 @@ const batchLength = 65_536;
 /** What a line counts besides its text, so that empty lines fill a batch too. */
 const lineOverhead = 64;
 
+/** The read position in one of the merged logs. `rank` is the index of its source, which orders lines with the same time. */
 class Cursor {
   readonly rank: number;
   readonly #batches: AsyncIterator<readonly TaskLine[]> | Iterator<readonly TaskLine[]>;
@@ -81,6 +82,7 @@ export async function* merged(sources: readonly Lines[]): AsyncGenerator<readonl
     batch.push(oldest.line);
     length += lineOverhead + oldest.line.text.length;
     const hasNext = oldest.advance();
+    // The lines merged so far are passed on before waiting for a source's next batch.
     if (!hasNext || length >= batchLength) {
       yield batch;
       batch = [];

@@ -31,11 +31,13 @@ export class LogPage {
   readonly #from: LogPlace | undefined;
   readonly #maxBytes: number;
   readonly #markOf = marker();
+  /** All lines that were read: those before the page, the page's own, and those that did not fit. */
   #read: ReadLine[];
   /** The page's range in `#read`. It has an end once it is full. */
   #start: number;
   #end: number | undefined;
   #bytes = 0;
+  /** The search for the reader's last line was given up, because a long line has more than `piecesMax` pieces. */
   #isTooLong = false;
 
   /**
@@ -76,7 +78,10 @@ export class LogPage {
     );
   }
 
-  /** Returns why the reader's last line was not found. Logs lose their oldest lines, so if it is gone, all lines that remain are new. */
+  /**
+   * Returns why the reader's last line was not found. `gone`: log rotation has deleted it, so all lines that remain are new.
+   * `too-long`: it is part of a line with too many pieces to search.
+   */
   get gap(): 'gone' | 'too-long' | undefined {
     if (this.#isTooLong) return 'too-long';
     return this.#isSearching && this.#read.length > 0 ? 'gone' : undefined;
@@ -90,6 +95,7 @@ export class LogPage {
     const time = known[newest]?.time;
     const from = this.#from;
     if (time === undefined) return from;
+    // A mark counts equal lines since the place's time. The counts continue while that time stays the same, and restart at a newer one.
     if (from?.counts !== undefined && time <= from.time)
       return placeAfter(known, from.time, new Map(from.counts));
     return placeAfter(known.slice(newest), time, new Map());
@@ -97,6 +103,7 @@ export class LogPage {
 
   /** Adds a line from the engine, and returns whether the page needs more. */
   add(line: ReadLine): boolean {
+    // This is the reader's last line. It already has everything up to here, so the page begins again with the next line.
     if (this.#isSearching && this.#markOf(line) === this.#from?.mark) {
       this.#start = this.#read.push(line);
       this.#end = undefined;
@@ -123,6 +130,7 @@ export class LogPage {
     this.#end = undefined;
   }
 
+  /** Reports whether the reader's last line has yet to be found. `#start` stays 0 until then. */
   get #isSearching(): boolean {
     return this.#from?.mark !== undefined && this.#from.counts === undefined && this.#start === 0;
   }

@@ -9,6 +9,7 @@ interface Last {
 
 /** The engine writes the two streams concurrently, so lines can be slightly out of order. */
 const disorderNanos = 1_000_000_000n;
+/** How far `atLastLines` goes back before the last lines. */
 const shortOverlapNanos = 20_000_000n;
 const space = 0x20;
 /** Length of `2026-11-30T14:25:04.123456789Z`, or five characters more with a time zone. */
@@ -25,6 +26,7 @@ export class LogPosition {
   readonly #last = new Map<LogChunk['stream'], Last>();
   /** Lines to skip after an interruption; undefined when there are none. */
   #repeated: { readonly lasts: Map<LogChunk['stream'], Last>; readonly until: bigint } | undefined;
+  /** The time of the first line that the client got; undefined while it has none. */
   #first: string | undefined;
   /** All lines before this time of the node have arrived, ms. */
   #caughtUpAt: number | undefined;
@@ -33,7 +35,10 @@ export class LogPosition {
     this.#requested = requested;
   }
 
-  /** Returns the options for the next request to the engine, and expects its response. */
+  /**
+   * Returns the options for the next request to the engine. A request that resumes overlaps the previous one by a second, and this
+   * prepares `take` to drop the repeated lines.
+   */
   begin(): LogQuery {
     const requested = { ...this.#requested, timestamps: true };
     if (this.#first === undefined) {
@@ -73,6 +78,7 @@ export class LogPosition {
 
   /** Records that the node began to read at `at`, by its own clock. */
   opened(at: number): void {
+    // With `--tail 0`, the client wants no line from before this moment.
     if (this.#requested.tail === '0') this.#caughtUpAt ??= at;
   }
 
@@ -104,6 +110,7 @@ export class LogPosition {
     // a stream without lines so far begins at the first line of the other one
     if (last === undefined) return time < logNanosOf(this.#first ?? text);
     const order = time - logNanosOf(last.time);
+    // Older lines are repeats. Of those with exactly the last line's time, only as many as the client has received are.
     if (order !== 0n || last.count === 0) return order < 0n;
     last.count -= 1;
     return true;
@@ -123,6 +130,7 @@ export function timeOf(data: Uint8Array): string | undefined {
     if (at === timeLengthMax || at === data.length) return undefined;
     codes.push(data[at] as number);
   }
+  // A timestamp has the letter `T` (0x54) after its date.
   return codes.length < timeLengthMin || data[10] !== 0x54
     ? undefined
     : String.fromCharCode(...codes);

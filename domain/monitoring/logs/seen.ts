@@ -42,6 +42,7 @@ export class SeenLines {
       });
       const mark = marks[stream];
       const isOld = mark !== undefined && time <= mark.time;
+      // The stream has caught up when it reaches the marked line itself, or a newer one.
       if (!isOld || (time === mark.time && text.length === mark.length)) delete marks[stream];
       if (!isOld) this.add(line);
       return !isOld;

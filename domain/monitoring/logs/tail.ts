@@ -12,6 +12,7 @@ const earlierBytesMax = (piecesMax + 2) * pieceBytes;
 export class LogTail {
   readonly #tail: number;
   readonly #maxBytes: number;
+  /** The first lines from the engine: enough for the pieces before the tail, and one page. Later lines are only counted. */
   readonly #first: ReadLine[] = [];
   #count = 0;
   #bytes = 0;
@@ -34,6 +35,7 @@ export class LogTail {
     return this.#count < this.searched;
   }
 
+  /** Returns the page that begins `tail` lines before the end. Call it after all lines have been added. */
   firstPage(): LogPage {
     const start = Math.max(0, this.#count - this.#tail);
     const page = new LogPage(undefined, this.#maxBytes, this.#first.slice(0, start));

@@ -30,10 +30,12 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
   const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
     (name) => view.get('home', name) ?? [],
   );
+  // A `home` record lists a volume's copies on the nodes, and `homesOf` returns those that tasks use.
   for (const home of homes)
     for (const copy of homesOf(home)) {
       const [word, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
+      // `condition` is undefined while the node is available. A `mark` shows that the data was moved away, so this copy is outdated.
       if (copy.mark && condition === undefined)
         return {
           text: `volume ${word}, which is outdated on node ${host}`,

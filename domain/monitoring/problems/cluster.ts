@@ -31,6 +31,7 @@ export function clusterProblems(
       since,
       why: `${neededManagers(view)} Containers keep running, but nothing can be changed or replaced.`,
     });
+  // The argument 'enough' is the previous level. None is remembered here, so the plain limits apply.
   if (disk !== undefined && freeSpaceLevelOf(disk, 'enough') !== 'enough')
     problems.push({
       kind: 'disk-low',

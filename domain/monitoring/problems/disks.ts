@@ -48,6 +48,7 @@ function disksIn({ imageStore, usage, ...data }: LowDisk): readonly NamedDisk[] 
 export const diskProblems = (view: View): readonly Found[] =>
   [...view.list('node')].flatMap(({ id, lowDisk }) => {
     if (lowDisk === undefined) return [];
+    // With one disk, that is the low one. With a separate image store, only the disks that are low are named.
     const low = disksIn(lowDisk).filter(({ disk }) => !lowDisk.imageStore || lackOf(disk, true));
     const text = (isAlert: boolean): string =>
       low

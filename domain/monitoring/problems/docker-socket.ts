@@ -39,7 +39,7 @@ export function dockerSocketWarnings(view: View, spec: ServiceSpec): readonly st
 /** Finds a Docker socket mount that cannot reach the swarm. It is only a notice, because log shippers and builders need just the engine. */
 export function dockerSocketNotices(view: View, service: Service): readonly Found[] {
   const { spec, jobDigest } = service;
-  // there may be thousands of one-off jobs, and their callers were warned
+  // One-off jobs, which have a `jobDigest`, are skipped: there may be thousands, and their callers were warned.
   const what = jobDigest === undefined ? engineMountText(view, spec) : undefined;
   return what === undefined ? [] : [{ kind: 'engine-socket', name: spec.Name, what, why: remedy }];
 }

@@ -30,7 +30,10 @@ const unchosen: Found = {
   why: 'Anyone on the path can read it. Run "natswarm swarm encrypt", or "natswarm swarm encrypt --off" to keep it so on a trusted network.',
 };
 
-/** Finds a missing choice, and the ready nodes of an encrypted swarm that cannot encrypt. */
+/**
+ * Finds the ready nodes of an encrypted swarm that cannot encrypt. It also reports an unencrypted swarm whose operator has never chosen
+ * whether to encrypt: `encryptsTraffic` is then absent, whereas `false` is a deliberate choice.
+ */
 export function encryptionProblems(view: View, now: number): readonly Found[] {
   if (view.count('node') < 2 || view.cluster()?.encryptsTraffic === false) return [];
   if (!encryptsTraffic(view)) return [unchosen];

@@ -39,6 +39,7 @@ export function templateProblems(
   return finding ? [{ kind: 'jobs-blocked', name, ids: [template.id], next, ...finding }] : [];
 }
 
+/** Reports a template whose locally built image no node has any more. */
 function lostBuild(template: Service): Finding | undefined {
   const { since } = missingBuildOf(template) ?? {};
   if (since === undefined) return undefined;
@@ -47,6 +48,7 @@ function lostBuild(template: Service): Finding | undefined {
   return { what: cannotStart, since, why };
 }
 
+/** Reports whether a job's task has waited too long for its container. Waiting for capacity that other jobs use is normal queueing. */
 function isStuck(task: Task, places: PlaceSearch, now: number): boolean {
   const { status, meta } = task;
   if (!awaitsContainer(task)) return false;
@@ -78,6 +80,7 @@ function stuckJobs(view: View, stuck: readonly Task[], places: PlaceSearch): Fin
   };
 }
 
+/** Reports the template's last job that could not start, unless another one has started since. */
 function failedStart(
   view: View,
   template: Service,
@@ -87,6 +90,7 @@ function failedStart(
   if (template.failedStart === undefined) return undefined;
   const { since, nodeId, cause } = template.failedStart;
   if (tasks.some(({ runningAt = 0 }) => runningAt >= since)) return undefined;
+  // An empty node ID means that the job was never scheduled.
   if (nodeId !== '') {
     const why = `A job could not start on ${hostOfNode(view, nodeId)}, and none has started on any node since: ${cause}.`;
     return { what: cannotStart, since, why };

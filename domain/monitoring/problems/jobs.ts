@@ -22,7 +22,8 @@ const retriedMs = 180_000;
 export function retriedJobProblems(view: View, job: Service, now: number): readonly Found[] {
   const sinceIn = (slot: Slot): number => job.failingSince ?? seriesStartOf(exitsIn(slot)) ?? now;
   const failing = presentSlots(view, job).filter((slot) => {
-    // a schedule may replace each run before its attempts are used up
+    // A slot within its `MaxAttempts` is reported when those are used up. But a schedule may replace each run before that, so failures
+    // that began in an earlier run count now.
     if (hasAttempts(slot) && sinceIn(slot) >= (job.executedAt ?? 0)) return false;
     const exits = exitsIn(slot);
     const isLong = exits.length >= failuresMin || now - sinceIn(slot) >= retriedMs;
@@ -40,11 +41,13 @@ export function retriedJobProblems(view: View, job: Service, now: number): reado
 /** Finds slots of the present run that failed for good, and a scheduled run that has not begun. */
 export function jobProblems(view: View, service: Service, now: number): readonly Found[] {
   const slots = presentSlots(view, service);
+  // An idle slot has no task that should run. Without a completed task, it has failed for good.
   const failed = slots.filter((slot) => isIdle(slot) && completionOf(slot) === undefined);
   const failedTasks = failed
     .flatMap(({ tasks }) => tasks)
     .sort((a, b) => a.status.at - b.status.at);
   const failure = lastFailure(failedTasks);
+  // A task that was stopped without a failure counts only in a replicated job. A global job is not expected to run on a lost node.
   const last = failure ?? (isGlobal(service) ? undefined : failedTasks.at(-1));
   const common = { name: service.spec.Name, ids: [service.id] };
   const problems: Found[] = [];

@@ -7,6 +7,7 @@ import { type Found, volumeSubject } from './problem.ts';
 
 /** Adds to the problems of a replicated database how many of its members are up, and notes members that share a node. */
 export function withMembers(view: View, problems: readonly Found[], now: number): readonly Found[] {
+  // The replicas of all services with the same `natswarm.quorum` label are the members of one database.
   const quorums = new Set([...view.list('service')].flatMap(({ spec }) => quorumOf(spec) ?? []));
   let all = problems;
   for (const quorum of quorums) {
@@ -16,6 +17,7 @@ export function withMembers(view: View, problems: readonly Found[], now: number)
     const volumes = (missing.length > 0 ? [...view.list('home')] : [])
       .filter(({ id }) => quorumsUsing(view, [id]).has(quorum))
       .map(({ id }) => volumeSubject(volumeDisplayName(id)));
+    // A problem gets the note if it concerns the service or the node of a missing member, or one of the database's volumes.
     const isAffected = (problem: Found): boolean =>
       problem.severity !== 'notice' &&
       [...(problem.ids ?? []), ...(problem.subjects ?? [])].some(

@@ -16,8 +16,9 @@ const isReporting = (node: Node | undefined): node is Node =>
   node?.status.state === 'ready' && node.stoppedAt === undefined && !isRebooting(node);
 
 /**
- * Returns the pairs of nodes that both report each other. A blocked direction loses one node's requests and the other's replies, whereas a
- * node that was away reports nothing. Nor can a single node accuse another.
+ * Returns the pairs of nodes that both report the other as not responding to probes. Even a firewall that blocks one direction makes both
+ * report it, because it drops one node's requests and the replies to the other's. A one-sided report is ignored: the peer may only have
+ * been away, and a single faulty node must not raise problems about the others.
  */
 function silentPairs(view: View, field: keyof SilentPeers): readonly Pair[] {
   const silentOf = (node?: Node): readonly string[] =>

@@ -42,6 +42,7 @@ export function nodeProblems(view: View, now: number): readonly Found[] {
   return groups.map((group) => problemOf(view, group));
 }
 
+/** Reports whether two nodes share one problem: they were lost in the same way at about the same time, or both need an upgrade. */
 const isTogether = (a: Lost, b: Lost): boolean =>
   a.kind === b.kind &&
   a.node.status.state === b.node.status.state &&
@@ -53,12 +54,14 @@ function kindOf(node: Node, now: number): Kind | undefined {
   if (manager?.reachability === 'unreachable') return 'manager-unreachable';
   if (isOutdated(node)) return 'node-down';
   if (spec.Availability === 'drain' && !isRebooting(node)) return undefined;
+  // Until `restUntil`, the scheduler avoids a node that is flapping.
   if (status.state === 'ready') return restUntil > now ? 'node-resting' : undefined;
   // a daemon that restarts, and a node that joins, need a moment
   const isBrief = status.state !== 'down' || stoppedAt !== undefined;
   return isBrief && now - sinceOf(node) < problemGraceMs ? undefined : 'node-down';
 }
 
+/** Returns when the node's problem began: when its daemon or engine stopped, or else its last outage, or else its last change. */
 const sinceOf = ({ stoppedAt, engineAwaySince, status, outages, meta }: Node): number =>
   stoppedAt ??
   engineAwaySince ??
@@ -136,6 +139,7 @@ function dataOn(view: View, nodeId: string): readonly string[] {
 
 /** Counts the node's tasks whose slots run on other nodes now. */
 function replacedOn(view: View, { id }: Node): number {
+  // A replaced task on a node that is down never reports its end. Slot 0 is that of global services, whose tasks do not move.
   const hasMoved = ({ desired, status, serviceId, slot }: Task): boolean =>
     slot > 0 &&
     !isWanted(desired) &&

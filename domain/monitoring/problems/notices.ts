@@ -52,13 +52,15 @@ export function volumeNotices(view: View, others: readonly Found[]): readonly Fo
   return [...notices, ...warnings];
 }
 
+/** Builds the problem for a "gap", which is data that `natswarm recovery` does not back up. */
 function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
   const kind = 'not-backed-up';
   const found: Found = { kind, name, what: `is not backed up: ${reason}`, why: remedy ?? '' };
   if (remedy !== undefined) return { ...found, alertText: `To back it up, ${remedy}.` };
   // natswarm could not back it up, so its owner probably does
   if (formerNames.length === 0) return { ...found, severity: 'notice' };
-  // The former names keep the alerts about its mounts open. Those are never sent again, so its own subject raises one with the next step.
+  // This directory was reported under the names of its mounts (`formerNames`) before it was tracked. As subjects, they keep those alerts
+  // open. An open alert is never sent again, so the directory's own name raises a new one, which has the next step.
   return {
     ...found,
     subjects: [...new Set([name, ...formerNames])].map((one) => `${kind}/${one}`),
@@ -73,7 +75,7 @@ export function recoveryNotices(view: View, now: number, nextRun: NextRun): read
     .filter(({ isExcluded }) => !isExcluded)
     .map(gapProblem);
   const warnings = recoveryWarnings(view, now, nextRun).flatMap(({ of, text, kind }): Found[] =>
-    // these have problems of their own
+    // An outdated recovery file and the remarks about a volume's backup are reported by other checks.
     kind === 'outdated-file' || kind === 'volume-backup'
       ? []
       : [

@@ -44,6 +44,7 @@ export class PlaceSearch {
     const parsed = parseConstraints(constraints);
     if (!hosts.some(({ node }) => nodeMatches(parsed, node)))
       return `a node with ${constraints.join(' and ')}`;
+    // Find the nodes that would accept the task if they had enough capacity, to name the resource that they lack.
     const filters = filtersOf(task, this.#view).filter(
       ({ dependsOnCapacity }) => dependsOnCapacity !== true,
     );

@@ -124,7 +124,7 @@ function problemsOfJob(view: View, job: Service, now: number): readonly Found[] 
   // A one-off job raises no problem, because its caller gets the result.
   if (job.jobDigest !== undefined) return [];
   const retried = retriedJobProblems(view, job, now);
-  // a rollback runs no jobs, but a schedule does
+  // After a rollback of its stack, an unscheduled job does not run again, so its failure could never be resolved and is not reported.
   const isOver = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
   // a run that keeps failing also holds the next ones up
   const others = (isOver ? [] : jobProblems(view, job, now)).filter(

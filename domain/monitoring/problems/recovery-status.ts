@@ -53,6 +53,7 @@ function statusOf({ at, error }: BackupRecord, isOverdue: boolean): BackupStatus
   return at === undefined ? 'pending' : 'ok';
 }
 
+/** Returns the rows for the backups of the swarm's state and of its images. */
 function swarmBackups(view: View, recovery: Recovery, now: number): readonly BackupStatus[] {
   const { state = {}, images = { saved: [] }, nextRunAt } = recovery;
   const isOn = isRecoveryOn(view);
@@ -82,6 +83,7 @@ function isRunning(view: View, job: Service, home: VolumeHome): boolean {
   )
     return false;
   const done = run.find(({ status }) => status.state === 'complete');
+  // A completed task still counts as running until the leader has recorded the backup in the volume's record.
   if (done) return done.status.at > (home.lastBackupAt ?? 0);
   return (
     run.length === 0 ||
@@ -122,6 +124,7 @@ export interface RecoveryWarning {
   readonly text: string;
 }
 
+/** Returns the records of the local volumes that have data, sorted by name. */
 const homesWithData = (view: View): readonly VolumeHome[] =>
   [...view.list('home')].filter(hasData).sort((a, b) => (a.id < b.id ? -1 : 1));
 
@@ -139,6 +142,7 @@ export function recoveryWarnings(
   const recovery = recoveryOf(view);
   if (recovery?.enabledAt !== undefined && !recovery.restore?.isDrill) {
     const problem = repositoryProblem(view, recovery);
+    // `exported` is set once a recovery file was written. Only then can a warning mean that the file is outdated.
     const kind = problem || recovery.exported === undefined ? 'settings' : 'outdated-file';
     add('the swarm', kind, problem ?? fileWarning(recovery, accessOf(view, recovery).settings));
     remark('the state', 'backup', recovery.state?.warning);
@@ -171,10 +175,12 @@ export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonl
         { name, reason: 'its backup is a dump, which you have to load yourself', isExcluded: true },
       ];
     const reason = whyUncovered(view, home, labels);
+    // No backup is expected if a label excludes the volume, it is the anonymous volume of a removed service, or a newer record replaces it.
     const isAccepted =
       isExcluded(home, labels) ||
       isOrphanedVolume(view, home) ||
       successorOf(view, home) !== undefined;
+    // A directory that waits for the user's consent to its backup was reported under the names of its mounts before it was tracked.
     const awaitsStep = awaitsConsent(view, home.id);
     const uses = awaitsStep ? (labels.uses.get(home.id) ?? []) : [];
     const formerNames = uses.map(({ service, mount }) => gapName(service, mount));

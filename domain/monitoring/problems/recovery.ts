@@ -43,6 +43,7 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
         failed(name, what, `Cause: ${cause}. Try again with natswarm recovery backup.`, since),
       );
   };
+  // `add` skips an undefined cause. A failed backup of the state hides the delay and the failed image backup, to report one problem.
   const late = isStateOverdue(recovery, now) ? 'its run has not ended' : undefined;
   add('The backup of the swarm’s state', 'has failed', state?.error);
   add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
@@ -51,7 +52,10 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
   return [...problems, ...lostCoverage(view), ...outdatedFile(view, recovery)];
 }
 
-/** Finds volumes that lost their backup job because they became split or untracked. No failing backup would reveal that. */
+/**
+ * Finds volumes that lost their backup job, because several nodes now have their own data for them, or because natswarm no longer
+ * tracks where their data is. No failing backup would reveal that.
+ */
 const lostCoverage = (view: View): readonly Found[] =>
   [...view.list('home')]
     .filter(

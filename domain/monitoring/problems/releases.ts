@@ -12,6 +12,7 @@ import type { Found } from './problem.ts';
 /** How long a failed release is reported, ms. It is an alert for `news`, and then a notice until the next release, or at most `shown`. */
 const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
 
+/** Finds failed deploys: each stack's last release that changed it, and a later one that failed before it could change anything. */
 export const releaseProblems = (view: View, now: number): readonly Found[] =>
   [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
     const [newest, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
@@ -27,7 +28,7 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   const services = (release.isUnapplied ? [] : failure.services).flatMap(
     ({ name }) => view.serviceByName(name) ?? [],
   );
-  // The release has only outlasted its timeout. It becomes good when its gated updates have passed.
+  // Updates that wait by design, such as for their window or a canary, have only outlasted the release's timeout and may still succeed.
   if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
   const failed = lastFailure(
     services
@@ -75,6 +76,7 @@ function verdictOn(view: View, release: Release): readonly [what: string, advice
 /** Returns the advice for a failed release. It names no release to return to, which depends on the drift at the time of the rollback. */
 function fixAdvice(view: View, release: Release): Advice {
   const { stack, number, content, failure, isUnapplied } = release;
+  // A "good" release is one to which a rollback may return. A failed one is good if only services that it did not change have failed.
   if (isGood(release))
     return {
       text: `The changes of release ${number} were kept, because it has failed only for unchanged services that already lacked replicas. Repair those services.`,

@@ -22,6 +22,7 @@ import { type Shortage, shortageOf } from './shortage.ts';
 import { isLacking, isWorking, runsIn, slotsInUse } from './slots.ts';
 
 const identityOf = ({ id, spec }: Service) => ({ name: spec.Name, ids: [id] });
+/** Returns the fields that make a problem critical, because no task of the service runs. */
 const outage = ({ id }: Service) =>
   ({ severity: 'critical', subjects: [`service/${id}`, downSubject(id)] }) as const;
 
@@ -38,6 +39,7 @@ export function serviceProblems(
   const slots = slotsInUse(view, service);
   const failing = slots.filter((slot) => healthIn(view, slot, now).state === 'restart-loop');
   const rest = slots.filter((slot) => !failing.includes(slot));
+  // This text is set if no node matches the constraints of a global service.
   const why = unmatchedText(view, service);
   const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
   const shortage = shortageOf(view, service, slots, rest, places, now);
@@ -61,14 +63,15 @@ function stoppedUpdate(
   now: number,
 ): readonly Found[] {
   const { updateStatus, previousSpec, specVersion, meta } = service;
-  // Only an automatic rollback leaves no previous spec, apart from a requested one that ended an update before its gates.
+  // An automatic rollback leaves no previous spec, whereas `docker service rollback` does. The exception is a requested rollback of an
+  // update that had not passed its job, canary or URL check.
   const isAutoRolledBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isAutoRolledBack) return [];
   if (isAutoRolledBack && isUndone(view, service, updateStatus?.startedAt)) return [];
   const tasks = slots
     .flatMap((slot) => slot.tasks)
     .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
-  // the restored version may fail too, but has not caused the rollback
+  // Select the tasks of the version that failed: the present one if the update is paused, and the others after an automatic rollback.
   const own = tasks.filter((task) => (task.specVersion === specVersion) !== isAutoRolledBack);
   // A slot in a restart loop soon drops the task that stopped the update from its history.
   const failed = lastFailure(own.filter(({ byUpdate }) => byUpdate === true)) ?? lastFailure(own);
@@ -150,7 +153,7 @@ function exited(
   const { what, remedy } = exits;
   const { Labels, EndpointSpec } = service.spec;
   const isReached = httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
-  // a task that has failed for good is a shortage
+  // Look for a server that has exited with code 0: it has routes or ports, or ran for long. A failed task is reported as a shortage.
   const server = slots
     .flatMap((slot) => newestOf(slot) ?? [])
     .find(

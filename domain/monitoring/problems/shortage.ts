@@ -57,12 +57,14 @@ export function shortageOf(
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
   const lostNodes = lostNodesOf(view, service, slots);
   const wanted = isGlobal(service) ? slots.length + lostNodes.length : replicas;
+  // A replica is short in one of two ways: its slot exists and nothing runs in it, or its slot has not been created.
   const absent = Math.max(0, wanted - slots.length);
   const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
   const since = Math.min(
     ...lacking.map((slot) => shortSince(view, slot)),
     absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
   );
+  // If no replica is short, `since` is infinite, and this returns too.
   if (now - since < problemGraceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
   // Higher slots may run as stand-ins for those that wait.
@@ -91,6 +93,7 @@ function shortSince(view: View, slot: Slot): number {
   const last = slot.tasks.findLast(({ runningAt }) => runningAt !== undefined);
   const node = last?.status.state === 'running' ? view.node(last.nodeId) : undefined;
   const { since = Number.POSITIVE_INFINITY, until = 0 } = (node && absenceOf(node)) ?? {};
+  // On a node that is down, the task counts as running until the node's grace period ends (`until`), if it has one.
   return Math.min(notRunningSince(slot), Math.max(since, until));
 }
 
@@ -109,6 +112,7 @@ export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]
   );
 }
 
+/** Returns the subjects (`node/<id>`, `service/<id>`, a volume) whose own problems would explain why nothing runs in the slot. */
 function causesOf(view: View, slot: Slot): readonly string[] {
   const task = currentIn(slot);
   const volume = task && awaitedVolume(view, task);
@@ -124,6 +128,7 @@ function causesOf(view: View, slot: Slot): readonly string[] {
   ];
 }
 
+/** Describes for the message why nothing runs in the slot. */
 function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
   const task = currentIn(slot);
   if (task === undefined || isIdle(slot)) {

@@ -16,6 +16,8 @@ export const slotsInUse = (view: View, service: Service): readonly Slot[] =>
 
 /** Reports whether a global service still needs the slot. It does not if the node is lost, drained, or fails the constraints. */
 const isGlobalSlotNeeded = (slot: Slot): boolean =>
+  // An idle slot has no task that should run. It is still needed if its last task ended by itself, instead of being stopped.
+  // A "stranded" task stays on a node that is down after its grace period.
   isIdle(slot) ? slot.tasks.slice(-1).some(endedItself) : !newestOf(slot)?.isStranded;
 
 export const isWorking = (view: View, { tasks }: Slot, now: number): boolean =>
@@ -46,5 +48,6 @@ export function isLacking(view: View, service: Service, slot: Slot, now: number)
     now - notRunningSince(slot) < stepMs;
   // A preparing or starting task uses `err` for progress: how far its image is, or which port it has yet to open.
   const { state, err } = newest.status;
+  // In any other state, `err` is an obstacle, and the slot counts as lacking even during an update.
   return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');
 }

@@ -26,6 +26,7 @@ import { type Found, problemGraceMs, volumeSubject } from './problem.ts';
 const removedNote =
   'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
 
+/** Reports whether the node is down or removed. One that counts as down only because it needs an upgrade still has its volumes. */
 const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(node);
 
 /**
@@ -43,9 +44,11 @@ export const volumeProblems = (view: View): readonly Found[] =>
         (copy.state === 'missing' || isAway(view.node(copy.nodeId))) &&
         presentUsers(view, id, copy).length > 0,
     );
-    // a home without an ID has not been measured yet
+    // Copies on a network file system have the same data, so none of them is left behind. A home without a data ID has not been
+    // measured yet, and is left out of that check.
     const differs = (copy: VolumeCopy): boolean =>
       !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
+    // Data is left behind if a replica has continued elsewhere without it (`leftBy`), or if a node has an unused copy from before natswarm.
     const left =
       home.copies.filter(({ leftBy }) => leftBy).find(differs) ??
       (live.length > 0 && !lost ? foundCopies(home).find(differs) : undefined);

@@ -19,6 +19,7 @@ const mountOptionsForm = /(mount local volume: .{0,1000}?, data: ).*(?=: )/s;
 export function taskErrorText(task: Task, error: unknown): string {
   const values = privateValuesOf(task);
   const names = publicNamesOf(task);
+  // `split` keeps the fixed phrases at the odd indexes, because the pattern has a capture group.
   return errorText(error)
     .replace(mountOptionsForm, `$1${placeholderOf('driver_opts.o')}`)
     .split(fixedForm)

@@ -106,6 +106,7 @@ function indexOf(
   return index;
 }
 
+/** Returns the sequences of the error's words that occur in private values. Words that are also adjacent in a value form one match. */
 function matchesIn(
   error: string,
   index: ReadonlyMap<string, string>,

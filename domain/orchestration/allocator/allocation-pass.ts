@@ -36,7 +36,9 @@ export interface AllocationTables extends SpecialNetworks {
   readonly addresses: ReadonlyMap<string, UniqueNumbers>;
   /** The number of addresses that tasks of jobs hold, by network ID. */
   readonly heldByJobs: ReadonlyMap<string, number>;
+  /** Each node's unique number in the routing mesh and the tunnel. */
   readonly meshIndexes: UniqueNumbers;
+  /** The last port that was allocated or tried. The next search begins after it. */
   lastPort: number;
   /** Ports on which host processes listen, such as `tcp/30000`. */
   readonly heldPorts: ReadonlySet<string>;
@@ -84,13 +86,16 @@ export class AllocationPass {
   readonly #tables: AllocationTables;
   readonly #now: number;
   readonly #changesMax: number;
+  /** The numbers that this pass has "drawn" from each pool. The pools count them as taken only once the changes are committed. */
   readonly #drawn = new Map<UniqueNumbers, Set<number>>();
   readonly #heldByJobs: Map<string, number>;
   /** By network: whether a service other than a job uses it. */
   readonly #hasServices = new Map<string, boolean>();
+  /** The IDs of the services and jobs that a release or another service waits for, computed on first use. */
   #awaitedIds: ReadonlySet<string> | undefined;
   /** By job: whether it has a task with addresses. */
   readonly #hasTask = new Map<string, boolean>();
+  /** The published ports that this pass has allocated, such as `tcp/30000`. */
   readonly #ports = new Set<string>();
   /** Services that lack some of their allocations. */
   readonly #serviceBlockers = new Map<string, Blocker>();
@@ -123,6 +128,7 @@ export class AllocationPass {
     }
   }
 
+  /** Gives a node its number in the routing mesh, and an address on the ingress network if that exists. */
   #placeNode(id: string): void {
     const node = this.#view.node(id);
     if (node === undefined) return;
@@ -200,6 +206,7 @@ export class AllocationPass {
   #portBlocker(key: string, serviceId: string): Blocker | undefined {
     if (this.#ports.has(key)) return soon;
     const isSamePort = (port: PortConfig): boolean => isMeshPort(port) && portKey(port) === key;
+    // If the other service holds the port but its spec no longer has it, its own allocation is about to release it.
     for (const other of this.#view.where('service', 'port', key))
       if (other.id !== serviceId && other.endpoint?.ports.some(isSamePort) === true)
         return publishedPorts(other).some(isSamePort)
@@ -215,6 +222,7 @@ export class AllocationPass {
     const ofPlugins = pluginNetworksOf(task, this.#tables);
     const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
     const all = [...networks, ...ofPlugins];
+    // Only the tasks of jobs have a `run`, and only their addresses count toward the jobs' share.
     const asJob = task.run === undefined ? [] : all;
     const [blocker] = [
       this.#serviceBlockers.get(task.serviceId),
@@ -290,6 +298,7 @@ export class AllocationPass {
    * Otherwise, a long queue would fail a deploy.
    */
   #mayExceedShare(jobId: string): boolean {
+    // Jobs that were dispatched from a template are the queue, and get no exception.
     if (this.#view.service(jobId)?.dispatch !== undefined) return false;
     if (!(this.#awaitedIds ??= awaitedServiceIds(this.#view)).has(jobId)) return false;
     const isAllocated = ({ desired, status: { state } }: Task): boolean =>

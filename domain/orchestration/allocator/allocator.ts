@@ -32,6 +32,7 @@ export interface AllocatorPass {
 }
 
 const nothing: readonly NetworkAddress[] = [];
+/** Returns the addresses that a task holds. They are free again as soon as it has ended. */
 function heldByTask(task: Task | undefined): readonly NetworkAddress[] {
   if (task === undefined || isTerminal(task.status.state)) return nothing;
   const { addresses = nothing, pluginAddresses } = task;
@@ -83,6 +84,7 @@ export class Allocator {
   /** Applies one transaction of the log. Returns whether a pass is due. */
   observe(applied: readonly Applied[]): boolean {
     let isRelevant = false;
+    // `#see` comes first, so that it runs for every change. A job that others begin to wait for may exceed the jobs' share of addresses.
     for (const change of applied)
       isRelevant = this.#see(change) || mayAwaitMore(change) || isRelevant;
     return isRelevant && Object.values(this.#waiting).some(({ size }) => size > 0);

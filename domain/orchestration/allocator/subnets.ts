@@ -43,6 +43,7 @@ const large = {
 } as const;
 /** The largest fraction of a pool that one of the `large` networks uses. */
 const largeShare = 1 / 16;
+/** What a subnet is for: the ingress network, the HTTPS proxy's network, or a network that a user creates. */
 type Use = keyof typeof large | 'user';
 
 /**
@@ -170,6 +171,7 @@ function freeSubnet(
   );
 }
 
+/** Returns a subnet for the ingress or proxy network from the largest pool, preferably at its end, or undefined if none is free. */
 function largeSubnet(
   pools: readonly Range[],
   sizeMin: number,
@@ -183,7 +185,7 @@ function largeSubnet(
   return freeIn([{ first, last: pool.last }, pool], size, taken);
 }
 
-/** Finds the first free block of the size. Every range begins at a possible block. */
+/** Finds the first free block of `size` addresses. Each of the `places` must begin at a block boundary, and `taken` must be sorted. */
 function freeIn(
   places: readonly Range[],
   size: number,

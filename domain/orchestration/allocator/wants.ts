@@ -47,6 +47,7 @@ export function isAllocated(service: Service, special: SpecialNetworks): boolean
   const networks = networksOfService(service, special);
   if (networks.length === 0 || endpoint === undefined)
     return networks.length === 0 && endpoint === undefined;
+  // The virtual IPs and the ports must match the spec, and no port of the routing mesh may still lack its number.
   const ports = publishedPorts(service);
   return (
     sameData(

@@ -49,6 +49,7 @@ export function orphanedSteps<Image extends LinkedImage>(
   images: ReadonlyMap<string, Image>,
   parentId: string,
 ): readonly Image[] {
+  // The removed image still counts as its parent's child. So at every level, exactly one child means that nothing else is built on it.
   const children = new Map<string | undefined, number>([[parentId, 1]]);
   for (const { ParentId } of images.values())
     children.set(ParentId, (children.get(ParentId) ?? 0) + 1);

@@ -45,6 +45,7 @@ export interface InspectedImage {
   }[];
 }
 
+/** A locally built image that a service's spec records, so that all of its tasks run this build even if the name moves to another. */
 export type PinnedImage = Pick<LocalImage, 'id' | 'key'>;
 
 /** Returns the sources that offer one of the pinned builds, or all sources if none is pinned. */
@@ -54,7 +55,7 @@ export const onlyPinned = (
 ): readonly ImageSource[] =>
   sources.filter(({ key }) => pins.length === 0 || pins.some((pin) => pin.key === key));
 
-/** Returns the tag that a pinned build gets on a node where a newer build has its name. */
+/** Returns the tag that a pinned build gets on a node where a newer build has its name: `app:1` becomes `app:natswarm-<key>`. */
 export const aliasOf = (name: string, key: string): string =>
   `${name.replace(/(?<![^/])([^/:]*):[^/]*$/, '$1')}:natswarm-${key.slice(0, 12)}`;
 

@@ -72,6 +72,8 @@ export function choosePieces<H extends Holder>(
     const first =
       fresh.length > 0 ? nextOfShare(fresh, share) : rarest(wanted, copies, share.random);
     if (first === undefined) return [];
+    // The lowest rank wins. First comes an idle node with the whole layer that can send pieces which no other node has. Then come the
+    // nodes with a part of the layer, the least busy first, and last the other nodes with the whole layer.
     const isNew = fresh.length > 0 && holder.running === 0;
     const rank = holder.running + (isWhole(holder) ? (isNew ? -1 : wholeLayerPenalty) : 0);
     return [{ holder, first, rank }];
@@ -79,6 +81,7 @@ export function choosePieces<H extends Holder>(
   const [best] = choices.toSorted((a, b) => a.rank - b.rank);
   if (best === undefined) return undefined;
   const { holder, first } = best;
+  // The request extends over the following pieces that are equally rare, up to the end of the block.
   const isNext = (piece: number): boolean =>
     isWanted(holder, piece) && copies[piece] === copies[first] && piece % blockPieces !== 0;
   let count = 1;
