@@ -62,6 +62,7 @@ export function seedOf(key: NKey): string {
 export function nkeyFromSeed(text: string): NKey {
   const bytes = decode(text, seedChars);
   const first = bytes.readUInt8(0);
+  // The reverse of `seedOf`: the top 5 bits mark a seed, and the next 8 are the kind's prefix.
   const kind = kindOf(((first & 7) << 5) | (bytes.readUInt8(1) >> 3));
   if ((first & 0xf8) !== seedPrefix || kind === undefined)
     throw new PkiError('bad-nkey', 'not a seed');
@@ -93,7 +94,7 @@ export function verifyWithNKey(
   return verify(null, data, keyObjectOf(kind, publicKey), signature);
 }
 
-/** A cache of key objects. Creating one takes as long as a verification, and a few servers sign the callouts of all connections. */
+/** Parsed public keys. Parsing takes as long as a verification, and the same few NATS servers sign every authentication request. */
 const keyObjects = new Map<string, KeyObject>();
 const keyObjectsMax = 64;
 

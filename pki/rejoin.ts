@@ -1,6 +1,6 @@
 /**
- * The proof by which a node whose certificate has expired, or is of a root that is gone, keeps its identity when it
- * comes back with a join token: a signature of the key of its last certificate (docs/internals/pki.md, "The way back").
+ * Lets a node keep its ID when it rejoins with a join token, after its certificate has expired or its root CA was rotated away. The node
+ * proves its identity by signing a claim with the key of its last certificate (docs/internals/pki.md, "The way back").
  */
 import { createHash, type KeyObject, sign, verify } from 'node:crypto';
 import type { RejoinClaim } from '../domain/managers/ca/ports.ts';
@@ -27,6 +27,7 @@ export function rejoinChannel(socket: Channel): string {
     .toString('base64url');
 }
 
+/** Returns the bytes to sign. They tie the proof to one cluster, node, TLS connection and request for a new certificate. */
 function messageOf({ clusterId, nodeId, channel, requestPem }: RejoinClaim): Buffer {
   const request = createHash('sha256').update(pemDecodeOne('CERTIFICATE REQUEST', requestPem));
   // As JSON no field can run into the next.
@@ -42,7 +43,7 @@ export const proveRejoin = (claim: RejoinClaim, lastKey: KeyObject): string =>
 export function checkRejoin(claim: RejoinClaim, proof: string, lastPublicKey: Buffer): boolean {
   if (proof.length > proofCharsMax) return false;
   const signature = Buffer.from(proof, 'base64');
-  // Node's decoder skips what it does not know: a proof has one spelling.
+  // Node's base64 decoder skips invalid characters, so the proof is encoded again to reject any text but the canonical one.
   if (signature.toString('base64') !== proof) return false;
   return orElse(false, () => {
     const key = acceptPublicKey(lastPublicKey);

@@ -7,7 +7,10 @@ const pemLengthMax = 32_768;
 /** How far the issuer's clock may be ahead, ms. */
 const skewMs = 300_000;
 
-/** Reads a certificate chain and its private key, in any order. They are encoded again, so no other text reaches the proxy. */
+/**
+ * Validates the TLS certificate that a user supplies in a secret for a host of the HTTPS proxy. The PEM text holds the chain and its
+ * private key, in any order. They are encoded again, so that no other text reaches the proxy.
+ */
 export function readSiteCertificate(host: string, pem: string, now: number): OrderResult {
   if (pem.length > pemLengthMax)
     return { error: `the certificate chain is larger than ${pemLengthMax} bytes` };
@@ -21,11 +24,13 @@ export function readSiteCertificate(host: string, pem: string, now: number): Ord
     const chain = blocks('CERTIFICATE').map((block) => new X509Certificate(block));
     const leaf = chain.find((one) => one.checkPrivateKey(key));
     if (leaf === undefined) return { error: 'no certificate matches the private key' };
+    // Like browsers, this accepts only subject alternative names, and ignores the common name.
     if (leaf.checkHost(host, { subject: 'never' }) === undefined)
       return { error: `the certificate is not valid for ${host}` };
     const [notBefore, notAfter] = [Date.parse(leaf.validFrom), Date.parse(leaf.validTo)];
     if (!(notBefore - skewMs <= now && now < notAfter))
       return { error: `the certificate is only valid from ${leaf.validFrom} to ${leaf.validTo}` };
+    // TLS requires the host's own certificate first. The set drops its second occurrence, and `join` converts each one to PEM.
     const chainPem = [...new Set([leaf, ...chain])].join('');
     return {
       certificate: {

@@ -58,6 +58,7 @@ export function readUserRoot(certPem: string, keyPem: string, nowMs: number): Ro
 /** Returns why a root is rejected, or undefined. Unlike in Go, it must be self-signed, because Node's TLS refuses other chains. */
 function rootProblem(root: Certificate, nowMs: number): string | undefined {
   const algorithm = algorithmOf(root);
+  // Go prints an unknown algorithm as its enum value, "0".
   if (!accepted.has(algorithm))
     return `unsupported signature algorithm: ${otherNames.get(algorithm) ?? '0'}`;
   if (nowMs < root.notBeforeMs || nowMs > root.notAfterMs)

@@ -33,6 +33,7 @@ export interface TrustedRoots {
   readonly roots: readonly { readonly certificate: Certificate; readonly key: KeyObject }[];
 }
 
+/** The OID of the extended key usage "TLS client authentication". */
 const clientAuth = '1.3.6.1.5.5.7.3.2';
 
 /** Reads a bundle of roots. Throws `bad-pem` or `bad-certificate`: the bundle is our own. */

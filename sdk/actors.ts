@@ -34,10 +34,11 @@ export interface RunOptions<T extends AnyActorLogic> extends LeaseOptions {
 }
 
 interface Run extends RunOptions<AnyActorLogic> {
+  /** Stores what the option `keep` selects. It is absent without that option. */
   readonly kept?: PersistedState | undefined;
 }
 
-/** The valid names of actors. Each is one token of a subject, as are client names, apart from their dots. */
+/** The valid names of actors. A name becomes one token of a NATS subject, so it cannot contain dots or wildcards. */
 const actorName = /^[\w-]{1,63}$/;
 const rowsMax = 1_000;
 
@@ -67,7 +68,9 @@ interface Standby {
 export class OwnActors {
   readonly #link: ClientLink;
   readonly #program: string;
+  /** Identifies this process among the copies of the program, which all share one client name. */
   readonly #copy: string;
+  /** The options of the actors that were started here. An actor that only stands by has no entry. */
   readonly #options = new Map<string, Run>();
   readonly #standbys = new Map<string, Standby>();
   /** The actors whose persisted state is being fetched. */
@@ -93,6 +96,7 @@ export class OwnActors {
         onRestart: (name, error) => this.#options.get(name)?.onFailure?.(error),
       },
     });
+    // Every copy of the program receives the requests. One that only stands by stays silent, so that the lease's holder responds.
     const serve = (verb: string, result: (name: string, body: unknown) => unknown): void =>
       link.serve(subjectOf(program, '*', verb), (name, body) =>
         this.#standbys.has(name) && !this.#options.has(name) ? noResponse : result(name, body),
@@ -102,6 +106,7 @@ export class OwnActors {
     link.serve(subjectOf(program, 'tree'), () =>
       this.#standbys.size > 0 && this.#options.size === 0 ? noResponse : this.#tree(),
     );
+    // The subject is `natswarm.v1.actor.PROGRAM.ACTOR.started`, so token 4 is the actor's name.
     link.subscribe(subjectOf(program, '*', 'started'), (message) =>
       this.#warnOfDuplicate(message.subject.split('.')[4] ?? '', message.json()),
     );
@@ -128,7 +133,7 @@ export class OwnActors {
     if (options.standby) return this.#standBy(name, logic, run);
     this.#beginning.add(name);
     try {
-      // an actor that has ended by itself may have a final state
+      // An earlier actor of this name may have ended by itself. Its final state must be saved before the state is loaded again.
       await this.#options.get(name)?.kept?.end();
       const kept = run.keep && (await PersistedState.load(this.#link, name, run.onFailure));
       this.#start(name, logic, { ...run, kept });
@@ -185,6 +190,7 @@ export class OwnActors {
     });
   }
 
+  /** Runs the actor whenever this copy holds the lease, until the scope ends. Calls `decided` once it is known which copy runs it. */
   async #runWhileHeld(
     name: string,
     logic: AnyActorLogic,
@@ -194,6 +200,7 @@ export class OwnActors {
     if (!(await lease.decided(scope))) decided();
     for (let tenure; (tenure = await lease.acquire(scope));) {
       const { signal, isHeld } = tenure;
+      // The fence stops this copy from saving state once another copy may have taken over.
       const fence = { holder: lease.holder, signal };
       const isDue = (): boolean => isHeld() && !scope.aborted;
       const kept = await this.#link.withLeader(async () =>
@@ -209,6 +216,7 @@ export class OwnActors {
     }
   }
 
+  /** Tells the program's other copies that the actor runs here. A reply is not answered, so that two copies do not echo forever. */
   #announce(name: string, isReply: boolean): void {
     const standby = this.#standbys.has(name);
     this.#link.publish(subjectOf(this.#program, name, 'started'), {

@@ -34,6 +34,7 @@ export async function connectWith(
   return link;
 }
 
+/** Opens the connection. If that is slow or fails, it probes the managers in parallel to find the cause. */
 async function connectOrDiagnose(
   credentials: Credentials,
   scope: AbortSignal,
@@ -43,6 +44,7 @@ async function connectOrDiagnose(
   const slow = pause(systemClock, slowMs, scope);
   const early = await Promise.race([connecting, slow]).catch(() => undefined);
   if (early !== undefined) return early;
+  // Only refused credentials end the wait early. After any other diagnosis, the pending attempt may still succeed.
   const diagnosis = credentials.diagnose(0, scope);
   const refused = diagnosis.then((error) => {
     if (error?.code !== 'Unauthenticated') return connecting;

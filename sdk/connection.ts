@@ -38,6 +38,7 @@ export class ConnectionMonitor implements Connection {
   readonly #listeners = new Set<(state: ConnectionState) => void>();
   #state: ConnectionState = { status: 'connected' };
   #outage: AbortController | undefined;
+  /** When the connection was last restored or closed. */
   #settledAt = Number.NEGATIVE_INFINITY;
   #stallWarnedAt = Number.NEGATIVE_INFINITY;
 
@@ -64,6 +65,7 @@ export class ConnectionMonitor implements Connection {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Records that the connection was lost, and starts to look for the cause. */
   lost(): void {
     if (this.#outage !== undefined) return;
     this.#outage = new AbortController();
@@ -71,6 +73,7 @@ export class ConnectionMonitor implements Connection {
     background(this.#diagnose(this.#outage.signal), () => undefined, 'outage_not_diagnosed');
   }
 
+  /** Ends an outage and its diagnosis, because the connection was restored or closed. */
   settle(state: ConnectionState): void {
     this.#outage?.abort();
     this.#outage = undefined;
@@ -78,10 +81,10 @@ export class ConnectionMonitor implements Connection {
     this.#set(state);
   }
 
-  /** Notes that a request has been waiting for a leader since this time. All that wait together share one warning. */
+  /** Warns if a request has been waiting for a leader for too long. Requests that wait at the same time share one warning. */
   stalled(since: number): void {
     const { clock, warn } = this.#ports;
-    // a time without a connection has its own warning
+    // The wait counts from the last reconnect at the earliest, because an outage of the connection has its own warning.
     const start = Math.max(since, this.#settledAt);
     const isLong = this.#state.status === 'connected' && clock.now() - start >= quietMs;
     if (!isLong || this.#stallWarnedAt >= start) return;
@@ -89,6 +92,7 @@ export class ConnectionMonitor implements Connection {
     warn('the swarm has no leader that responds; run "natswarm doctor" on a manager. Retrying');
   }
 
+  /** Probes the managers during an outage, until it ends or they refuse the credentials. A long outage causes one warning. */
   async #diagnose(outage: AbortSignal): Promise<void> {
     const { clock, diagnose, warn } = this.#ports;
     const since = clock.now();

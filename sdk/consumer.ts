@@ -40,7 +40,7 @@ interface Page {
 
 const retries = { firstMs: 250, maxMs: 30_000 } as const;
 const pullWaitMs = 5_000;
-/** Pages that may follow each other without a pause. */
+/** The budget for requesting the next page of events without a pause: once every 2 s. */
 const quickPages = { burst: 1, perS: 0.5 } as const;
 /** Once the quick pages are used up, events accumulate for up to twice this time, so that consumers do not slow down commands, ms. */
 const gatherMs = 500;
@@ -50,6 +50,7 @@ const gatherMs = 500;
  */
 const singleAcks = { burst: 16, perS: 1 } as const;
 const combinedMs = 5;
+/** How long a consumer that is ending waits for the managers to confirm its last acknowledgement, ms. */
 const lastAckMs = 5_000;
 
 /** One program's instance of a durable consumer. It handles events while it holds the consumer's lease, and stands by otherwise. */
@@ -102,6 +103,7 @@ export class Consumer {
     }
   }
 
+  /** Fetches, handles and acknowledges events during one tenure, that is, one uninterrupted time as the lease's holder. */
   async #deliver(tenure: Tenure): Promise<void> {
     const { signal } = tenure;
     const { clock } = this.#link;
@@ -112,6 +114,7 @@ export class Consumer {
         const { events, isMore } = await this.#pull(signal);
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
+        // The consumer has caught up, but events keep trickling in. The pause lets them accumulate into larger pages.
         const isSteady = !isMore && events.length > 0 && !this.#pages.take(1, clock.now());
         if (isSteady) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
       } catch (error) {
@@ -142,6 +145,7 @@ export class Consumer {
   /** Repeats the handler until it succeeds. Returns false if the tenure ends first. */
   async #handle(event: ChangeEvent, { signal, isHeld }: Tenure): Promise<boolean> {
     const { clock, warn } = this.#link;
+    // A gap event reports lost events. It reaches the handler only if `types` selects it.
     if (event.type === gap && !matchesFilter({ types: this.#options.types }, event)) {
       warn(`consumer ${this.#name} has lost events: they expired before it could handle them`);
       return true;
@@ -158,6 +162,7 @@ export class Consumer {
           `consumer ${this.#name} failed on ${event.type} ${event.id} (attempt ${attempt}), and retries in ${waitMs / 1_000} s: ${text}`,
         );
         await this.#acknowledge(signal);
+        // The managers are told of the failure too. The "-" stands in for an empty error text.
         const report = { event: event.id, error: text.slice(0, limits.clientEventTextMax) || '-' };
         await this.#request('fail', report, signal);
         await pause(clock, waitMs, signal);

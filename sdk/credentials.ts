@@ -36,7 +36,9 @@ export class Credentials implements ClientCertificate {
   readonly #isOfTask: boolean;
   /** The addresses that the managers have named last. */
   #reported: readonly string[];
+  /** All addresses that the managers have ever named. One that is no longer in `#reported` belongs to a former manager. */
   readonly #everReported: Set<string>;
+  /** The addresses in client.json. */
   #listed: readonly string[];
 
   constructor(dir: string) {
@@ -62,6 +64,7 @@ export class Credentials implements ClientCertificate {
     return [...own, ...this.#reported];
   }
 
+  /** Adopts the managers' current addresses, and saves them for the program's next start. */
   takeServers(reported: readonly string[]): void {
     if (reported.length === 0) return;
     this.#reported = reported;
@@ -89,6 +92,7 @@ export class Credentials implements ClientCertificate {
     return this.#read('key.pem');
   }
 
+  /** Reports whether to renew the certificate: it is near its expiry, or the swarm's root CAs (`roots`) have changed. */
   isDue(roots: string): boolean {
     if (this.#isOfTask) return false;
     const { validFrom, validTo } = new X509Certificate(this.#read('cert.pem'));
@@ -97,6 +101,7 @@ export class Credentials implements ClientCertificate {
     return hasOtherRoots || to - Date.now() < (to - from) * leftShare;
   }
 
+  /** Stores a renewed certificate, together with the root CAs and addresses that the manager has sent with it. */
   take({ Certificate, Roots, Servers }: Grant): void {
     // the roots first: managers that already have the new one are trusted from here on
     this.#write('ca.pem', Roots);
@@ -130,6 +135,7 @@ export class Credentials implements ClientCertificate {
       return new SwarmError('Unauthenticated', text, 'client-removed');
     }
     const details = results.map(({ server, detail }) => `${server}: ${detail}`).join(', ');
+    // A task's rejected certificate counts as an outage at first, because its node may be about to renew it.
     if (has('rejected') && !(this.#isOfTask && downMs < nodeRenewalMs)) {
       const remedy = this.#isOfTask
         ? 'Its node has not renewed it; run natswarm doctor on that node'

@@ -3,7 +3,7 @@ import type { Clock } from '../lib/clock.ts';
 /** After this much of a reader's work, timers and responses get their turn, ms. A burst would otherwise starve the renewal of leases. */
 const sliceMs = 10;
 
-/** Buffers events for one reader. Beyond the limit, `overflow` replaces them. */
+/** Buffers events for one reader. When `max` are waiting, all are dropped, and the reader gets the marker `overflow` in their place. */
 export class EventQueue<T> implements AsyncIterable<T> {
   readonly #clock: Clock;
   readonly #max: number;

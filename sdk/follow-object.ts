@@ -11,7 +11,7 @@ export interface SwarmReader extends EventSource {
 /** One read of an object. */
 export interface Reading<View> {
   readonly view: View;
-  /** The state was at least as new as this record. */
+  /** The view reflects the cluster state at least up to this log index. */
   readonly index: number;
   /** Selects the events that may change the view. */
   readonly topic: Topic;
@@ -47,6 +47,7 @@ export async function* followObject<R extends Reading<unknown>>(
   let isChanged = false;
   let end: { readonly failure?: { readonly error: unknown } | undefined } | undefined;
   let wake = (): void => undefined;
+  // An event that is older than the last read is ignored. Without an index, events may have been lost, so a read is always due.
   const onChange = (index = Infinity): void => {
     if (last === undefined || index < last.index) return;
     isChanged = true;
@@ -67,6 +68,7 @@ export async function* followObject<R extends Reading<unknown>>(
   signal?.addEventListener('abort', stop);
   try {
     for (;;) {
+      // Sleep until the object changes or the stream ends, or until the next poll is due.
       if (!isChanged && !end)
         await new Promise<void>((resolve) => {
           const timer = last?.needsPolling ? setTimeout(resolve, pollMs) : undefined;
@@ -83,11 +85,12 @@ export async function* followObject<R extends Reading<unknown>>(
       const before: R = last;
       last = await read();
       if (last === undefined) return;
-      // a hostname may lead to another node by now
+      // The name may refer to another object by now, such as a new node with the same hostname, which has other events.
       if (last.topic !== before.topic && !end) {
         leave();
         leave = listen(last);
       }
+      // A read after an event is always yielded, and a poll only if it has found a difference.
       if (!isPoll || !sameData(before.view, last.view)) yield last;
     }
   } finally {

@@ -19,7 +19,7 @@ const outageMs = 60_000;
 
 /**
  * Repeats `image.push` until each node has the image or has failed, and resolves with their last states.
- * @param isOutage whether an error may pass
+ * @param isOutage reports whether an error is temporary, so that the request may be repeated
  */
 export async function followPush(
   call: Call<'image.push'>,
@@ -28,6 +28,7 @@ export async function followPush(
   isOutage: (error: unknown) => boolean,
 ): Promise<readonly NodePush[]> {
   const ended = new Map<string, NodePush>();
+  // A pin names the exact build that is being pushed. Sending it back keeps the push on that build, even if the tag is rebuilt.
   const pins = new Map<string, NonNullable<NodePush['Pin']>>();
   let left = nodes;
   let healthyAt = systemClock.now();
@@ -35,6 +36,7 @@ export async function followPush(
     const mayRetry = systemClock.now() - healthyAt < outageMs;
     const states = await call('image.push', { image, nodes: left, pins: [...pins.values()] }).catch(
       (error: unknown) => {
+        // Only a push that has begun waits through an outage, and only for `outageMs`.
         if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
       },
     );
@@ -46,6 +48,7 @@ export async function followPush(
     for (const state of states) {
       onProgress?.(state);
       if (state.Pin !== undefined) pins.set(state.Pin.key, state.Pin);
+      // `Temporary` marks a failure because a node did not respond. That node is retried while the outage is short.
       if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
         ended.set(state.NodeID, state);
     }

@@ -19,7 +19,7 @@ export class JobLog {
   readonly #onLog: ((line: LogLine) => unknown) | undefined;
   readonly #lines: LogLine[] = [];
   #characters = 0;
-  /** The position of the next page. Empty `places` mean the start of each log. */
+  /** The cursor (`places` and `marks`) that the last page has returned. Empty `places` mean the start of each task's log. */
   #from: object = { places: {} };
   #hasLostLines = false;
 
@@ -48,6 +48,7 @@ export class JobLog {
     return { logs: this.#lines, logsComplete: isAtEnd && !this.#hasLostLines };
   }
 
+  /** Reads until the log ends, and waits for a node that does not respond. Returns whether it reached the end with nothing omitted. */
   async #readToEnd(signal: AbortSignal): Promise<boolean> {
     for (let lastLineAt = systemClock.now(); systemClock.now() - lastLineAt < silenceMs;) {
       const page = await this.#readPage();
@@ -69,7 +70,7 @@ export class JobLog {
     if (page === undefined) return undefined;
     const { lines, places, marks, omitted = [] } = page;
     this.#from = { places, marks };
-    // after a failed read, the next page continues at the same line
+    // 'no-answer' and 'unreadable' lose nothing, because the next page continues at the same line. Other omissions are permanent.
     this.#hasLostLines ||= omitted.some(
       ({ reason }) => !['no-answer', 'unreadable'].includes(reason),
     );

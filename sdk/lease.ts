@@ -30,6 +30,7 @@ export class Lease {
   /** A jitter from 0 to 1. It varies the intervals of leases that began together, whose simultaneous requests would delay commands. */
   readonly spread: number;
   readonly #link: ClientLink;
+  /** The first word of the bus operations, as in `consumer.hold` and `actor.release`. */
   readonly #noun: 'consumer' | 'actor';
   readonly #request: { readonly id: string; readonly holder: string; readonly leaseMs: number };
   readonly #changes = new ChangeSignal();
@@ -51,6 +52,7 @@ export class Lease {
     this.#link = link;
     this.#noun = noun;
     this.holder = link.newHolder();
+    // The jitter is derived from the holder's name, so it differs between copies without a source of randomness.
     const hash = Array.from(this.holder).reduce(
       (sum, one) => (sum * 31 + one.charCodeAt(0)) & 0xff_ff,
       0,
@@ -110,10 +112,10 @@ export class Lease {
       const isHeld = await this.#hold();
       if (signal.aborted) return;
       this.#hasResponse ||= isHeld !== undefined;
-      // the leader counts from the request's arrival, so this copy gives up first
+      // This copy counts the lease from sending the request, and the leader from its arrival. So it always expires here first.
       if (isHeld === true) this.#extend(sentAt + leaseMs);
       if (isHeld === false) this.#lose();
-      // a slow response has used up part of the lease, and must not postpone the next renewal
+      // Renew after about a third of the lease. That counts from the request, so that a slow response does not postpone the renewal.
       const dueAt = sentAt + leaseMs / (3 + this.spread / 2);
       await pause(clock, isHeld ? Math.max(0, dueAt - clock.now()) : standbyPollMs, signal);
     }
@@ -139,7 +141,7 @@ export class Lease {
 
   #extend(validUntil: number): void {
     const { clock } = this.#link;
-    // after a lapse, another copy may have come and gone
+    // If the lease has expired meanwhile, another copy may have held it. So the old tenure ends, and a new one begins.
     if (!this.#isHeld()) this.#lose();
     this.#tenure ??= new AbortController();
     this.#validUntil = validUntil;

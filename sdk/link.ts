@@ -93,7 +93,7 @@ export class ClientLink {
   readonly monitor: ConnectionMonitor;
   readonly id: string;
   readonly #connection: NatsConnection;
-  /** One subscription for each subject, for any number of listeners: a connection may have 256. */
+  /** One NATS subscription (`on`) for each subject, shared by its subscribers (`by`), because a connection may have only 256. */
   readonly #subscriptions = new Map<
     string,
     { readonly on: Subscription; readonly by: Set<Subscriber> }
@@ -118,6 +118,7 @@ export class ClientLink {
     background(this.#follow(), discardLog, 'connection_not_followed');
   }
 
+  /** Passes the NATS client's status changes on to the monitor and to the open requests, until the connection closes. */
   async #follow(): Promise<void> {
     for await (const status of this.#connection.status()) {
       const { type } = status;
@@ -198,7 +199,7 @@ export class ClientLink {
     if (reply.ok)
       return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };
     const { code = 'Unknown', message = 'no reason given', reason } = reply.error ?? {};
-    // the connection is about to be closed, and the caller should get the same error before and after that
+    // A removed client is about to be disconnected. It gets `Unauthenticated` now, as it will for all requests after that.
     throw new SwarmError(reason === 'client-removed' ? 'Unauthenticated' : code, message, reason);
   }
 
@@ -226,7 +227,8 @@ export class ClientLink {
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));
       } catch (error) {
-        // `no-leader` promises that nothing was done, but the manager knows only of this attempt
+        // The reason `no-leader` tells the caller that nothing was changed. But an earlier attempt without a response may have been
+        // applied, so the error becomes `no-answer`, which means that the outcome is unknown.
         if (mayBeApplied && error instanceof SwarmError && hasReason(error, 'no-leader'))
           throw new SwarmError(error.code, error.message, 'no-answer');
         mayBeApplied ||= hasCode(error, 'Unavailable');
@@ -276,7 +278,7 @@ export class ClientLink {
     };
   }
 
-  /** Responds to requests at the subject with the result or the error of `handler`. `name` is the fifth token of the subject. */
+  /** Responds to requests with the result or the error of `handler`. `name` is ACTOR in `natswarm.v1.actor.PROGRAM.ACTOR.VERB`. */
   serve(subject: string, handler: (name: string, body: unknown) => unknown): void {
     const callback = (error: Error | null, message: Msg): void => {
       const reply = error === null ? replyOf(message, handler) : undefined;
@@ -305,6 +307,7 @@ export class ClientLink {
   }
 }
 
+/** Returns the error with which requests fail at once, if any. While the client is reconnecting, they are still attempted. */
 const refusalIn = ({ status, error }: ConnectionState): SwarmError | undefined =>
   status === 'reconnecting' ? undefined : error;
 

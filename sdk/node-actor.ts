@@ -50,6 +50,7 @@ async function read({ swarm, name }: NodeInput, signal: AbortSignal): Promise<Re
     },
     index,
     topic: `id ${id}`,
+    // The topic selects only the node's own events, so the progress of a drain has to be polled.
     needsPolling: left.length > 0,
   };
 }
@@ -68,6 +69,7 @@ function stateOf({ state, availability, remaining }: NodeView): State {
 }
 
 function outcomeOf(view: NodeView, command: NodeEvent | undefined): Outcome {
+  // The node's availability is not the one that the command has set, so another client has changed it since.
   const isReplaced =
     command && command.type !== 'remove' && availabilities[command.type] !== view.availability;
   if (isReplaced) return 'replaced';

@@ -1,4 +1,5 @@
-// The mechanism that the actors for services, nodes, tasks and releases share.
+// The xstate machine that the actors for services, nodes, tasks and releases share. The machine only holds the state. Its child, the
+// driver, reads the object from the managers (the result is a "view"), sends the commands, and reports back to the machine.
 
 import {
   type ActorRef,
@@ -110,6 +111,10 @@ export type ObjectActor<
   { readonly states: Record<State | 'unknown' | 'gone', object> }
 >;
 
+/**
+ * The events that the driver sends to the machine. `seen`: the object was read. `gone`: it does not exist. `refused`: a command or a read
+ * has failed. `disconnected`: the managers reject this client.
+ */
 export type Report =
   | {
       readonly type: 'seen';
@@ -125,6 +130,7 @@ export type Report =
 interface DriverState<Command, Requested> {
   /** The number of commands that have no response yet. */
   open: number;
+  /** The last command that the managers have accepted. */
   applied?: Command;
   /** What the latest command requested, as returned by `send`. The name is stored in snapshots. */
   asked?: Requested | undefined;
@@ -155,6 +161,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     this.#sendBack = sendBack;
   }
 
+  /** Reads and reports the object after each change, until it is removed, the connection closes or the actor stops. */
   async follow(): Promise<void> {
     // A command that was open when the actor was persisted is not repeated: it may have been applied, and a second rollback would undo the
     // first.
@@ -170,11 +177,13 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
       throw new SwarmError('Unavailable', 'the connection was closed');
   }
 
+  /** Sends a command after all earlier ones, and then reads the object to report the result. */
   command(command: Command): Promise<void> {
+    // A command begins a new outcome, unless an earlier command is still open or pending. In that case they share one.
     const isFirst =
       this.#state.open === 0 &&
       (this.#state.applied === undefined || this.#state.outcome !== 'pending');
-    // the previous command may have failed since the last read, and this one would erase the evidence
+    // The previous command's update may have been rolled back since the last read. This command would hide that, so read first.
     const mustCheck = this.#state.open === 0 && !isFirst;
     this.#state.open += 1;
     return this.#turns.run(async () => {
@@ -211,6 +220,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     this.#state.applied = command;
   }
 
+  /** Reports an error with this outcome. If the managers reject the client itself, the actor fails and the driver stops. */
   fail(cause: unknown, outcome: Outcome): void {
     const error = cause instanceof SwarmError ? cause : new SwarmError('Unknown', String(cause));
     if (error.code !== 'Unauthenticated')
@@ -225,19 +235,20 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     this.#end.abort();
   }
 
+  /** Reads the object, and reports its view and the outcome to the machine. The view is held back while a command is open. */
   async #read(): Promise<Reading<View> | undefined> {
     const reading = await this.#withLeader((signal) => this.#kind.read(this.#input, signal));
     const isRemoving = this.#state.applied?.type === 'remove';
     if (reading === undefined) {
       const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
-      // neither an earlier success nor an open command outlasts the object
+      // Once the object is gone, only a `remove` command counts as a success, and nothing can remain pending.
       const isLost = outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
       this.#report({ type: 'gone', outcome: isLost ? 'removed' : outcome });
       return undefined;
     }
     const { view } = reading;
     const found = isRemoving ? 'pending' : await this.#outcomeIn(reading);
-    // a later command may repair anything but a change that was undone
+    // While commands are open, the outcome stays pending, because they may still repair a failure. Only a rollback is final.
     const outcome = this.#conclude(
       this.#state.open === 0 || found === 'rolled-back' ? found : 'pending',
     );
@@ -247,6 +258,10 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     return reading;
   }
 
+  /**
+   * Returns the outcome that a read shows. A new success counts only after it has lasted long enough (`unprovenMs` is the time left), and
+   * if no other client has overwritten the requested change.
+   */
   async #outcomeIn({ view, unprovenMs }: Reading<View>): Promise<Outcome> {
     const outcome = this.#kind.outcomeOf(view, this.#state.applied);
     if (outcome !== 'succeeded' || this.#state.outcome !== 'pending') return outcome;
@@ -271,8 +286,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
   }
 
   /**
-   * Polls while the outcome is pending, because the passing of time has no events, and the client may not be allowed to receive the
-   * object's.
+   * Polls while the outcome is pending. An outcome may depend on elapsed time, which causes no event, and the client may lack the
+   * permission for the object's events.
    */
   #pollWhilePending(afterMs: number): void {
     clearTimeout(this.#poll);
@@ -296,6 +311,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
 
 type Driver<C, A> = CallbackActorLogic<EventObject, WithSwarm & { state: DriverState<C, A> }>;
 
+/** Wraps an `ObjectDriver` as the xstate callback actor that the machine invokes. */
 function driverOf<Input extends WithSwarm, View, Command extends EventObject, Requested>(
   kind: ObjectKind<Input, View, string, Command, Requested>,
 ): Driver<Command, Requested> {
@@ -310,7 +326,7 @@ function driverOf<Input extends WithSwarm, View, Command extends EventObject, Re
     });
     return () => own.stop();
   });
-  // the driver changes its state in place, which must not reach a persisted snapshot
+  // The driver mutates its state, so it is copied on persisting and restoring. Otherwise later changes would alter the snapshot.
   driver.getPersistedSnapshot = driver.restoreSnapshot = (snapshot: Snapshot<unknown>) => {
     const { input, ...rest } = snapshot as ReturnType<typeof driver.getInitialSnapshot>;
     return { ...rest, input: { ...input, state: { ...input.state } } };
@@ -361,7 +377,7 @@ export function objectActor<
     initial: 'unknown',
     on: {
       ...(Object.fromEntries(commands) as object),
-      // the driver refuses it, so that the previous outcome does not pass for that of a misspelled command
+      // An unknown command also goes to the driver, which refuses it. Otherwise the previous outcome would pass for its result.
       '*': {
         guard: ({ event }) => !event.type.startsWith('xstate.'),
         actions: ['begin', forwardTo(kind.id)],

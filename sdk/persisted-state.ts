@@ -20,8 +20,9 @@ export class PersistedState {
   readonly #onFailure: ((error: unknown) => void) | undefined;
   readonly #holder: string | undefined;
   #value: object | undefined;
+  /** The JSON of `#value`. A write is due while it differs from `#sent`. */
   #text: string | undefined;
-  /** The JSON of the value that was last stored. */
+  /** The JSON of the value that was last stored, or that has failed and will not be retried. */
   #sent: string | undefined;
   /** Why the latest attempt has stored nothing. */
   #failure: string | undefined;
@@ -29,6 +30,7 @@ export class PersistedState {
   #sending: Promise<void> | undefined;
   /** Aborts when the actor ends. Its last value is then sent without a pause, and given up sooner. */
   readonly #last = new AbortController();
+  /** Aborts when no more writes may be tried: the lease is lost, or `end` has waited too long. */
   readonly #givenUp = new AbortController();
 
   private constructor(
@@ -80,6 +82,7 @@ export class PersistedState {
     const timer = setTimeout(() => this.#givenUp.abort(new Error('no manager answers')), lastMs);
     await this.#sending;
     clearTimeout(timer);
+    // If the newest value is still unsent, writing was given up. Otherwise the result of the last attempt counts.
     const failure =
       this.#text === this.#sent ? this.#failure : errorText(this.#givenUp.signal.reason);
     if (failure !== undefined)
@@ -99,6 +102,7 @@ export class PersistedState {
         this.#failure = errorText(error);
         this.#onFailure?.(error);
         const isWrong = error instanceof SwarmError && error.code === 'InvalidArgument';
+        // The value is not retried if the managers reject it as invalid, or if the actor is ending.
         if (isWrong || this.#last.signal.aborted) this.#sent = text;
       }
       await pause(systemClock, pauseMs, this.#last.signal);

@@ -3,7 +3,10 @@ import { addressOf, type ClientTls, handshake, ServerRefusal } from './handshake
 
 export interface ProbeResult {
   readonly server: string;
-  /** `rejected`: one side does not accept the other's certificate. `denied` may pass, as when a manager is starting. */
+  /**
+   * `removed`: the client was removed from the swarm. `rejected`: one side does not accept the other's certificate in TLS. `denied`: the
+   * server refuses the login, which may be temporary, as when a manager is starting.
+   */
   readonly outcome: 'accepted' | 'removed' | 'rejected' | 'denied' | 'unreachable';
   /** An error code, such as `ECONNREFUSED`. */
   readonly detail: string;
@@ -20,6 +23,7 @@ export async function probe(
   tls: ClientTls,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
+  // Under this connection name, managers admit even a removed client, but without permissions. The subscription then reveals that.
   const hello = JSON.stringify({ name: probeName, verbose: false });
   const commands = [`CONNECT ${hello}`, `SUB _INBOX_${id}.probe 1`];
   try {

@@ -20,7 +20,7 @@ export const historyIn = async (
   stack: string,
 ): Promise<StackHistory | undefined> => (await call('release.list', { stack }))[0];
 
-/** Submits a release after those of its stack that came first. */
+/** Submits a release. While the stack is busy with others, it waits in the stack's queue, and reports its place to `onWait`. */
 export async function submitInTurn(
   call: ReleaseCall,
   request: RequestOf<'release.submit'>,
@@ -36,6 +36,7 @@ export async function submitInTurn(
       if (!hasReason(error, 'stack-busy')) throw error;
     }
     for await (const place of poll(() => call('release.wait', { id, key }), 5 * everyMs, signal)) {
+      // It is this caller's turn when nobody is ahead in the queue and no release of the stack is unfinished.
       if (place.Ahead === 0 && place.Release === undefined) break;
       onWait(place);
     }
@@ -43,8 +44,8 @@ export async function submitInTurn(
 }
 
 /**
- * Yields the caller's own release repeatedly, and for the last time when it has ended. Meanwhile it sends `release.attend`, so that the
- * release keeps its turn.
+ * Yields the caller's own release repeatedly, and for the last time when it has ended. Meanwhile it sends the heartbeat `release.attend`.
+ * Without that, the release counts as detached, and holds up the stack's next deploy only for a limited time.
  */
 export async function* followRelease(
   call: ReleaseCall,
@@ -80,6 +81,7 @@ export async function* followFetch(
     : followRelease(call, id, signal);
   for await (const release of releases) {
     yield release;
+    // `Unapplied` means that the release has not changed the stack yet, because it is still fetching its images.
     if (!release.Unapplied || hasEnded(release)) return;
   }
 }

@@ -19,6 +19,7 @@ export interface ActorView {
   readonly shown?: unknown;
 }
 
+/** Makes a client's name one token of a NATS subject, in which dots separate tokens. */
 const wordOf = (program: string): string => program.replaceAll('.', '+');
 export const subjectOf = (program: string, ...words: readonly string[]): string =>
   ['natswarm.v1.actor', wordOf(program), ...words].join('.');
@@ -51,7 +52,7 @@ export class RemoteActor {
 
   /**
    * Requests the actor's view, with retries. Returns undefined if an actor that was seen before is not running.
-   * @param isKnown it ran before, so its end was reported
+   * @param isKnown whether the caller has already seen this actor; if not, `NotFound` is thrown
    */
   async #fetchView(isKnown: boolean, signal?: AbortSignal): Promise<ActorView | undefined> {
     const send = () => this.#link.requestAt(this.#subject('get'), {});
@@ -97,7 +98,8 @@ export class RemoteActor {
           const published = next;
           next = undefined;
           const response = await this.#fetchView(last !== undefined, signal);
-          // Without a response, an actor that was active has ended meanwhile, and its last state was lost.
+          // A state that was published during the request takes precedence. Without a response, the actor is no longer running: if it
+          // was last seen active, its final state was lost, and it is reported as stopped.
           const wasActive = (published ?? last)?.status === 'active';
           next ??= response ?? (wasActive ? { status: 'stopped' } : published);
         }

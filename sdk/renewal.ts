@@ -5,7 +5,7 @@ import { SwarmError } from './errors.ts';
 import { signingRequestFor } from './key.ts';
 import type { ClientLink } from './link.ts';
 
-/** The certificates and addresses that a client needs to connect. */
+/** A manager's response to `client.renew`: the certificates and addresses that the client needs to connect. */
 export interface Grant {
   readonly Certificate: string;
   /** The trusted root CA certificates. There are two during a rotation. */
@@ -19,6 +19,7 @@ export interface ClientCertificate {
   readonly key: () => string;
   /** Whether the certificate is due for renewal, given the swarm's current root CAs. */
   readonly isDue: (roots: string) => boolean;
+  /** Stores a renewed certificate. */
   readonly take: (grant: Grant) => void;
   /** Receives the managers' current addresses. */
   readonly takeServers?: (servers: readonly string[]) => void;
@@ -65,6 +66,7 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
 }
 
 async function renewIfDue(link: ClientLink, holder: ClientCertificate): Promise<void> {
+  // Without a signing request, the operation issues no certificate, and only returns the root CAs and the managers' addresses.
   const { Roots, Servers } = (await link.queueRequest('client.renew', {})).result as Grant;
   holder.takeServers?.(Servers);
   if (!holder.isDue(Roots)) return;

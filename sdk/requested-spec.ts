@@ -35,6 +35,7 @@ const sorted = (key: string, value: unknown): unknown =>
 
 /** Adds a command's changes to what was requested so far. Throws if the combined patch is larger than a spec may be. */
 export function withPatch(requested: RequestedSpec | undefined, changes: object): RequestedSpec {
+  // `true` keeps the nulls, because the result is itself a patch, in which they remove fields.
   const patch = mergePatch(serviceType.schema, requested?.patch, changes, true) as object;
   if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...requested, patch };
   // removals add up without a limit, unlike the spec
@@ -52,11 +53,13 @@ export async function hasRequestedChanges(
   idOf: (network: string) => Promise<string>,
 ): Promise<boolean> {
   if (readError !== undefined) throw readError;
+  // Repeat the commands on the current spec. Of a rollback, only the task template is checked.
   const { TaskTemplate } = restored ?? spec;
   const repeated = mergePatch(serviceType.schema, { ...spec, TaskTemplate }, patch);
   const stored = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
   // the managers append the proxy's network to a service with routes
   const ofProxy = checkHttpLabels(spec.Labels) && stored.at(-1);
+  // Makes a spec comparable: it fills in defaults, turns network names into IDs, drops the proxy's network and sorts the lists.
   const normal = async (input: unknown): Promise<string> => {
     const replicas = (): number => spec.Mode.Replicated?.Replicas ?? 1;
     const whole = convertServiceSpec(input, { apiVersion: '', newName: () => '', replicas });

@@ -12,7 +12,8 @@ function mapObjects(value: unknown, replace: (part: object) => object | undefine
   if (Array.isArray(value)) return value.map((item) => mapObjects(item, replace));
   const replacement = replace(value);
   if (replacement !== undefined) return replacement;
-  // `Object.prototype` differs between realms, for example in jest
+  // Class instances are not copied. They are recognized by the depth of their prototype chain, because `Object.prototype` differs
+  // between realms, for example in jest.
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
   return Object.fromEntries(
@@ -38,7 +39,8 @@ export function restoreSnapshot<Snapshot>(snapshot: Snapshot, swarm: Marker): Sn
   });
   return mapObjects(snapshot, (part) => {
     if (!('natswarmClient' in part)) return revivedError(part);
-    // A restarted task has another ID. But several clients may belong to different swarms, and must not be mixed up.
+    // If the snapshot has one client, this connection replaces it whatever its ID, because a restarted task has a new one. Several
+    // clients may belong to different swarms, so then the ID must match.
     return clients.size === 1 || part.natswarmClient === swarm.natswarmClient ? swarm : part;
   }) as Snapshot;
 }

@@ -22,6 +22,7 @@ export interface ServiceInput {
 }
 export type ServiceState = 'converging' | 'converged' | 'stopped';
 
+/** The outcome for each status that ends a change. 'rolled-back' is the success of a `rollback` command; see `outcomeOf` for the rest. */
 const outcomes: Partial<Record<ServiceReason, Outcome>> = {
   running: 'succeeded',
   exited: 'succeeded',
@@ -47,7 +48,7 @@ function outcomeOf(
 
 async function patch({ swarm, name }: ServiceInput, changes: object): Promise<void> {
   const response = await swarm.call('service.patch', { id: name, patch: changes });
-  // the response to a repeated request does not list them
+  // `Ignored` lists the patch's unknown fields. The response to a retried request lacks it, so they are then computed here.
   const { Ignored = ignoredFields(serviceType, changes) } = response;
   if (Ignored.length === 0) return;
   const text = `the patch has unknown fields: ${Ignored.join(', ')}. Its other fields were applied`;

@@ -28,6 +28,7 @@ export async function* readServiceLogs(
   { since, tail, isFollowing = true, signal }: LogOptions,
   warn?: (message: string) => void,
 ): AsyncGenerator<LogLine, void> {
+  // `places` (by task ID) and `marks` are the cursor that each page returns for the next request.
   let places: object | undefined;
   let marks: object | undefined;
   let warned = new Set<string>();
@@ -44,13 +45,15 @@ export async function* readServiceLogs(
   };
   for await (const page of poll(read, () => (isBehind ? 0 : pollIntervalMs), signal)) {
     if (page === undefined) return;
-    // A slow node's page ends at the manager's timeout, and the next one continues there.
+    // `omitted` lists the logs that are incomplete in this page. One that timed out ('no-answer') but has a cursor is partly read: a slow
+    // node's page ends at the manager's timeout, and the next one continues there.
     const { omitted = [] } = page;
     const partial = omitted.filter(
       ({ reason, task = '' }) => reason === 'no-answer' && task in page.places,
     );
     const hasAdvanced = partial.some(({ task }) => page.lines.some((line) => line.task === task));
     stalls = hasAdvanced || partial.length === 0 ? 0 : stalls + 1;
+    // A partly read log causes no warning while it advances. A read that does not follow also retries it a few times before it ends.
     const resumes = hasAdvanced || (!isFollowing && partial.length > 0 && stalls < stallsMax);
     const missing = omitted.filter((one) => !(resumes && partial.includes(one)));
     // A cause that lasts is in every page, and is reported once.

@@ -117,6 +117,7 @@ export class TestSwarm {
       return service ? [...view.tasksOfService(service.id)] : [view.task(target)];
     };
     const isRunning = (task: Task | undefined): boolean => task?.status.state === 'running';
+    // Ends the task's container and returns the task's ID, but only if the task should run and its container does.
     const crash = (task: Task | undefined): string | undefined => {
       if (!task || !isWanted(task.desired) || !isRunning(task)) return undefined;
       const engine = this.#swarm.nodes.find(({ id }) => id === task.nodeId)?.engine;
@@ -150,7 +151,8 @@ export class TestSwarm {
     this.#requireOpen();
     found.process.kill();
     found.engine.powerOff();
-    // a leader never declares its own node silent, and gives a node that falls silent right after its start time to reconnect
+    // The node is marked as silent directly instead of waiting for missed heartbeats. A leader never declares its own node silent, and
+    // gives a node that falls silent right after its start time to reconnect.
     await this.#manager.propose((view, { now }) => ({
       changes: nodesSilent(view, [found.id], now, () => false),
       result: undefined,

@@ -72,19 +72,22 @@ export class Volume {
     await this.#call('volume.cancel', { signal: options.signal, id: this.name });
   }
 
-  /** Makes a node's copy the volume's home, the one that tasks use. The option `copy` is that copy's `Volume`, if the node has several. */
+  /** Makes tasks use this node's copy of the volume. If the node has several, the option `copy` selects one by its `Volume` field. */
   async adopt(
     node: string,
     options: OptionsOf<'volume.adopt', 'id' | 'node' | 'to'> = {},
   ): Promise<void> {
     const { ID } = await this.#call('volume.adopt', { ...options, id: this.name, node });
+    // The response has the volume's own name if the change is already complete, and otherwise the ID of a transfer to wait for.
     if (ID !== recordNameOf(this.name)) await this.#follow(ID, options);
   }
 
+  /** Lets the volume's services start on an empty volume, without the present data. This is destructive. */
   async release(options: OptionsOf<'volume.release'> = {}): Promise<void> {
     await this.#call('volume.release', { ...options, id: this.name });
   }
 
+  /** Deletes the volume's leftover copies. */
   async prune(options: OptionsOf<'volume.prune'> = {}): Promise<void> {
     await this.#call('volume.prune', { ...options, id: this.name });
   }

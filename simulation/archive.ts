@@ -34,10 +34,15 @@ export class MemoryArchive<T extends PlacedChange> implements Archive<T> {
     this.#from = dropped.at(-1)?.index ?? this.#from;
   }
 
+  /** Returns the log position from which the items at or after this time are read. */
   placeAt(ms: number): RecordPlace {
     return { after: this.#items.findLast(({ at }) => at < ms)?.index ?? 0 };
   }
 
+  /**
+   * Returns up to `max` items after a position, or undefined if the position is at or beyond the archive's end. If items after it were
+   * dropped, the page is empty, has `isWhole: false`, and points to where the archive begins.
+   */
   async read(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
     if (!isKnownFrom(this.#from, from))
       return { items: [], next: { after: this.#from }, isWhole: false };

@@ -59,7 +59,9 @@ const latenciesMs: Readonly<Record<Operation, readonly [number, number]>> = {
   stop: [20, 60],
   remove: [10, 60],
 };
+/** How long a health check takes to give its result, ms. */
 const probeMs = 100;
+/** The exit code after SIGKILL. */
 export const killed = 137;
 const stopGraceMsDefault = 10_000;
 const dynamicPortMin = 32_768;
@@ -84,6 +86,7 @@ export class SimulatedEngine {
   comebacks = 0;
   /** The calls that a hanging engine completes when it resumes. */
   readonly #held = new Set<() => void>();
+  /** One counter from which container IDs, process IDs and dynamic ports are derived. */
   #count = 0;
 
   constructor(options: SimulatedEngineOptions) {
@@ -233,6 +236,7 @@ export class SimulatedEngine {
           return;
         }
         scope?.removeEventListener('abort', abort);
+        // The engine went down during the call. The caller gets an error either way, but half of such calls take effect.
         const wasCut = !this.#isUp;
         if (wasCut && this.#options.random() < 0.5) return reject(unavailableError());
         const result = this.interfere(operation, taskId) ?? act();
@@ -244,6 +248,7 @@ export class SimulatedEngine {
     });
   }
 
+  /** Creates the task's container unless it exists. Like the other `…Now` methods, it acts at once; `call` adds latency and faults. */
   createNow(task: Task, imageId?: string): Container | EngineError {
     const image = task.spec.ContainerSpec.Image;
     if (this.missingImages.has(image)) return new EngineError(`No such image: ${image}`, false);

@@ -138,6 +138,7 @@ class SimulatedController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     await this.#hooks.prepare(this.#task, host, scope);
     const pull = async (): Promise<FetchResult> => ({ error: 'not found' });
+    // A task may be pinned to one exact build of a locally built image, which is then run by its ID.
     const pinned = await this.#hooks.pinnedImage(this.#task, { ...host, pull }, scope);
     try {
       return await this.#create(scope, pinned?.id);
@@ -162,6 +163,7 @@ class SimulatedController implements Controller {
     if (container === undefined) throw this.#absent();
     if (container.state === 'created')
       await this.#exclusive('start', scope, () => this.#engine.startNow(container));
+    // A container has started once it is healthy or has no health check. With a health check, a failure before that fails the start.
     const run = await this.#watch(scope, (now) => {
       if (now === undefined) throw this.#absent();
       if (now.state === 'running')
@@ -211,6 +213,7 @@ class SimulatedController implements Controller {
     );
   }
 
+  /** Runs a create or start call as `#pending`. An aborted scope rejects at once, but the call itself continues. */
   async #exclusive<T>(
     operation: 'create' | 'start',
     scope: AbortSignal,
@@ -228,6 +231,10 @@ class SimulatedController implements Controller {
     );
   }
 
+  /**
+   * Waits until `decide`, which is called after each change of the container, returns a result. Meanwhile it passes each health check's
+   * result to `tolerates`, and stops the container as unhealthy if that returns false.
+   */
   async #watch<T>(
     scope: AbortSignal,
     decide: (container: Container | undefined) => T | undefined,

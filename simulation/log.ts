@@ -13,7 +13,7 @@ export interface LogFaults {
   lostResponses: number;
   /** Appends that are written but reported as refused, as has been seen with a stale stream leader. */
   falseRefusals: number;
-  /** Records that the tail skips. */
+  /** New records that are written, but not delivered to a manager's live subscription (`tail`). */
   lostTails: number;
 }
 
@@ -166,6 +166,7 @@ export class SimLogClient implements StateLog {
     );
   }
 
+  /** Reads from any reachable replica, so it needs no leader, and may lack the newest records. */
   read(from: number, max: number): Promise<readonly LogRecord[]> {
     const { replicas } = this.#log;
     const here = (): boolean => replicas?.isUp(this.#server) !== false;
@@ -175,6 +176,7 @@ export class SimLogClient implements StateLog {
     }, here);
   }
 
+  /** Reads one record from the log's leader, which never lags. */
   confirm(seq: number): Promise<LogRecord | undefined> {
     return this.#request(() => this.#log.slice(seq, 1).find((record) => record.seq === seq));
   }

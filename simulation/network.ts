@@ -13,6 +13,7 @@ import type { SimProcess } from './process.ts';
 import { Random } from './random.ts';
 import { Servers } from './servers.ts';
 
+/** The latency of every connection in the simulated network. */
 export interface Link {
   /** The bounds of the one-way latency. */
   readonly latencyMinMs: number;
@@ -154,7 +155,7 @@ export class SimNetwork {
 
 const isWild = (subject: string): boolean => subject.includes('*') || subject.includes('>');
 
-/** One direction of a connection: when the next message arrives. */
+/** One direction of a connection. It draws each message's arrival time, never earlier than the previous one's, to keep their order. */
 class Pipe {
   readonly #network: SimNetwork;
   #last = 0;
@@ -173,6 +174,7 @@ class Pipe {
 
 /** One simulated connection to the bus. */
 export class SimBus implements Bus {
+  /** `up` carries messages to the server, and `down` from it. */
   readonly up: Pipe;
   readonly down: Pipe;
   readonly #network: SimNetwork;
@@ -226,12 +228,14 @@ export class SimBus implements Bus {
       };
       const timer = clock.setTimeout(() => fail(new BusError('timeout', subject)), timeoutMs);
       this.#waiting.add(fail);
+      // Delivers a response to this connection, unless the request has already timed out or failed.
       const sendBack = (arrive: () => void): void =>
         this.#network.carry(this, this, this.#network.clock.now(), () => {
           if (this.#waiting.has(fail)) arrive();
         });
       const { mishaps } = this.#network;
       const operation = mishaps.rate === 0 ? undefined : operationOf(subject, body);
+      // Sends the request or its response on, unless an injected fault (a "mishap") delays or drops it.
       const pass = (direction: Direction, go: () => void): void => {
         const fate = mishaps.draw(operation, direction);
         if (fate === 'late') this.#network.clock.setTimeout(go, mishaps.lateMs(timeoutMs));
@@ -318,6 +322,7 @@ export class SimBus implements Bus {
     this.#network.clock.setTimeout(() => this.refresh(), backMs);
   }
 
+  /** Disconnects or reconnects, according to whether this end is reachable and which servers are up. */
   refresh(): void {
     const { servers } = this.#network;
     if (this.#connected && !(this.#reachable && servers.isUp(this.server))) this.#set(false);
@@ -355,6 +360,7 @@ export class SimBus implements Bus {
   }
 }
 
+/** Matches the tokens of a NATS subject against a pattern, in which `*` stands for one token and `>` for all remaining ones. */
 export function matches(pattern: readonly string[], subject: readonly string[]): boolean {
   for (const [i, token] of pattern.entries()) {
     if (token === '>') return subject.length > i;

@@ -14,6 +14,7 @@ export class Replicas {
   readonly #servers: Servers;
   readonly #clock: Clock;
   readonly #random: () => number;
+  /** The sequence of the last record that each server's replica has. */
   readonly #ends: Map<string, number>;
   #last: number;
   #leader: string | undefined;

@@ -158,6 +158,7 @@ export class SimulatedSwarm {
 
   #startAgent({ id, engine, process }: SimulatedNode): void {
     const runtime = this.#runtime(process, id);
+    // The store in which an agent remembers the newest leadership term. Agents never restart here, so it stores nothing.
     const terms = { load: () => ({ generation: 0, epoch: 0 }), save: () => undefined };
     const executor = simulatedExecutor(engine);
     const ports = { clock: process.clock, scope: this.#end.signal };

@@ -15,7 +15,10 @@ export function boundConnections(
   watchRequests: (onComplete: (socket: Socket) => void) => void = (onComplete) =>
     watchHttpRequests(server, onComplete),
 ): () => void {
-  /** Oldest first, by the peer's address and port: TLS and HTTP have other objects for the same connection. */
+  /**
+   * The connections without a complete request, oldest first. The key is the peer's address and port, because TLS and HTTP use other
+   * socket objects for the same connection.
+   */
   const waiting = new Map<string, Waiting>();
   const open = new Set<Socket>();
   server.on('connection', (socket: Socket) => {
@@ -40,7 +43,7 @@ export function boundConnections(
 
 /** Calls `onComplete` whenever an HTTP server has received a request with its body. */
 function watchHttpRequests(server: Server, onComplete: (socket: Socket) => void): void {
-  // a listener of its own would make the server accept upgrades
+  // Node accepts upgrades as soon as there is any 'upgrade' listener, so one is added only if the server already has one.
   if (server.listenerCount('upgrade') > 0)
     server.prependListener('upgrade', (req: IncomingMessage) => onComplete(req.socket));
   server.prependListener('request', (req: IncomingMessage) => {

@@ -5,8 +5,9 @@ import { limits } from '../domain/common/limits.ts';
 export type Write = (data: Buffer, sent: () => void) => void;
 
 /**
- * Forwards data through one reused buffer: one for each read would keep the garbage collector busy.
- * @param pendingBytesMax reading pauses while more is unsent; only a `write` that copies the data may allow any
+ * Returns the `onread` option with which the socket `from` forwards its data to the socket `to`. It reuses one buffer, because one for
+ * each read would keep the garbage collector busy.
+ * @param pendingBytesMax reading pauses while more bytes are unsent. It must be 0 unless `write` copies the data out of the buffer.
  */
 export function pump(
   from: () => Socket,
@@ -22,12 +23,13 @@ export function pump(
   };
   const send = (data: Buffer): boolean => {
     write(data, resume);
-    // the buffer is free again when all of it was written
+    // Returning false pauses `from` until `resume`, so that the next read does not overwrite unsent data.
     return to().destroyed || to().writableLength <= pendingBytesMax;
   };
   return { buffer, callback: (size) => send(buffer.subarray(0, size)), send };
 }
 
+/** The size of a slab, which is a recycled buffer that collects small reads for one large write. */
 const slabBytes = 256 * 1_024;
 
 /**
@@ -81,7 +83,7 @@ export function reread(socket: Socket, onread: OnReadOpts): Socket {
   const holder = socket as unknown as Holder;
   const handle = holder._handle;
   holder._handle = null;
-  // starting again delivers an end that has already arrived
+  // Reading is stopped so that the new socket starts it again, which also delivers an end of stream that has already arrived.
   handle?.readStop();
   if (handle !== null) handle.reading = false;
   const options = { handle, onread, allowHalfOpen: true, highWaterMark: limits.streamBufferBytes };

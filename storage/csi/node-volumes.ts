@@ -100,7 +100,7 @@ export function nodeVolumes(
   return {
     plugins: pluginInfos(engine, report, dirs),
     mount(volume, task) {
-      // a call continues without its task, so that none overtakes it
+      // A mount that has begun runs to its end even if its task is aborted, so that no later call for the volume overtakes it.
       const place = calls.run(volume.id, async () => {
         if (task.aborted) throw abortedError();
         return mount(volume, timeoutSignal(limits.volumeMountMs));

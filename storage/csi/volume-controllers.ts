@@ -93,6 +93,10 @@ const isPublisher = async (plugin: CsiPlugin, scope: AbortSignal): Promise<boole
 
 const idOf = ({ volume }: VolumeRequest): string => volume.info?.VolumeID ?? '';
 
+/**
+ * The controller calls by name. `publish` attaches a volume to a node, and `unpublish` detaches it. A request's `node` is the plugin's
+ * own ID for that node, or '' if the node does not have the plugin.
+ */
 const steps: Readonly<Record<Parameters<VolumeControllers['run']>[0], Step>> = {
   create,
   async remove(plugin, volumeRequest, scope) {
@@ -121,7 +125,7 @@ const steps: Readonly<Record<Parameters<VolumeControllers['run']>[0], Step>> = {
   },
   async unpublish(plugin, volumeRequest, scope) {
     if (!(await isPublisher(plugin, scope))) return {};
-    // without a node, CSI means all nodes
+    // In CSI, an empty node ID detaches the volume from all nodes. That is safe only if it is attached to no other node.
     if (volumeRequest.node === '' && volumeRequest.volume.publications.length > 1)
       throw new Error('the node had no plugin of this driver');
     const request = {

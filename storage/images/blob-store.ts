@@ -111,6 +111,7 @@ export class BlobStore {
     }
   }
 
+  /** Reserves space for a blob if enough stays free. The missing pieces of other blobs count as used, although their files are sparse. */
   async #tryReserve(wanted: Blob): Promise<boolean> {
     let { free } = await this.#space(this.#dir);
     for (const { blob } of this.#blobs.values())

@@ -49,7 +49,7 @@ export class Blob {
     return this.#left;
   }
 
-  /** The state of each piece as one character. Nodes report their pieces to each other in this form. */
+  /** One character for each piece: `0` missing, `1` present, `2` being fetched. Nodes report their pieces to each other in this form. */
   get pieces(): string {
     return this.#pieces.join('');
   }
@@ -101,6 +101,7 @@ export class Blob {
     this.#left -= 1;
   }
 
+  /** Marks all pieces as present, after the caller has written the whole file. */
   fill(): void {
     this.#pieces.fill(here);
     this.#left = 0;
@@ -130,6 +131,7 @@ export class Blob {
     return this.isVerified;
   }
 
+  /** Extends the hash up to the first piece that has not arrived, because SHA-256 needs the bytes in order. */
   async #hashNewPieces(): Promise<void> {
     const hash = this.#hash;
     const gap = this.#pieces.findIndex((state) => state !== here);

@@ -63,7 +63,11 @@ export class ImageCleanup {
     this.#wallNow = wallNow;
   }
 
-  /** Records that natswarm has brought an image to this node. It never throws, because the task can start without the record. */
+  /**
+   * Records that natswarm has brought an image to this node. It never throws, because the task can start without the record.
+   * @param replacedId the image that had this name before
+   * @param steps the IDs of the intermediate images of its build
+   */
   record(
     image: string,
     id: string,
@@ -71,6 +75,7 @@ export class ImageCleanup {
     origin?: ImageRecord['origin'],
     steps: readonly string[] = [],
   ): void {
+    // A record's name is the tag that natswarm has created, or '' for none. A pull by digest creates no tag.
     const name = image.includes('@') ? '' : shortImageName(image);
     const added = {
       name,
@@ -164,6 +169,7 @@ export class ImageCleanup {
     const found: ImageList['images'][number][] = [];
     for (const image of images.toSorted((a, b) => a.Created - b.Created)) {
       const { Id: id, Created } = image;
+      // natswarm may remove only the tags that it has created, or its own untagged image by ID. A user's tag keeps the image alive.
       const own = ownReferences(records, image);
       if (own.length === 0 || (await isUsed(image))) continue;
       const hasUserTag = tagsOf(image).some((tag) => !own.includes(tag));
@@ -181,6 +187,7 @@ export class ImageCleanup {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
+    // `noprune` keeps the engine from deleting untagged parents, which may be the user's. `#removeSteps` removes natswarm's own.
     await removeImage(this.#engine, name, { noprune: 1 });
     // a reference by digest may be left
     const rest = await inspectImage(this.#engine, image.Id);
@@ -250,8 +257,9 @@ export class ImageCleanup {
       ofContainers.has(image.Id) || isReferred(image) || this.#isPinned(image.Id, keep.keys);
   }
 
+  /** Writes the updated records, unless the stored ones have changed since `before` was read. */
   #replace(before: readonly ImageRecord[], current: readonly ImageRecord[]): void {
-    // the engine's list may not have an image that was recorded meanwhile
+    // Otherwise the record of an image that has arrived meanwhile would be lost.
     if (!sameData(before, current) && sameData(before, this.#records.read()))
       this.#records.write(current);
   }
@@ -262,7 +270,7 @@ export class ImageCleanup {
       .some(({ id, at = '' }) => id === image && this.#wallNow() - Date.parse(at) < graceMs);
   }
 
-  /** Reports whether an image is pinned. It compares content keys, because a pinned build may have lost its name. */
+  /** Reports whether an image is a build that is pinned. It compares content hashes (`keys`), because a newer build may have its name. */
   async #isPinned(id: string, keys: readonly string[]): Promise<boolean> {
     const image = keys.length === 0 ? undefined : await inspectImage(this.#engine, id);
     const variants = image === undefined ? [] : await variantsOf(this.#engine, image);
@@ -278,6 +286,7 @@ async function simulateRemoval(
   isUsed: UsageTest,
 ): Promise<number> {
   const { Id, Size, SharedSize = 0 } = image;
+  // An image that another one was built on only loses its tags, so no space is freed.
   const isParent = [...remaining.values()].some(({ ParentId }) => ParentId === Id);
   if (isParent) {
     remaining.set(Id, { ...image, RepoTags: [], RepoDigests: [] });
@@ -291,6 +300,7 @@ async function simulateRemoval(
     remaining.delete(step.Id);
     parentId = step.ParentId ?? '';
   }
+  // An image's size includes its ancestors, so the nearest one that remains is subtracted.
   return Math.max(0, Size - (remaining.get(parentId)?.Size ?? 0));
 }
 

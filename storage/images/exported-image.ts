@@ -32,6 +32,7 @@ export class ExportedImage implements SharedImage {
     this.#packed = packed;
   }
 
+  /** True if the export was refused because the image may come from a registry, whose access control sharing it would bypass. */
   get mayBeOfRegistry(): boolean {
     return this.#failure.error instanceof UnknownOrigin && !this.#ports.isOfSwarm();
   }
@@ -51,6 +52,7 @@ export class ExportedImage implements SharedImage {
     return this.#packed?.digests.has(digest) === true ? store.get(digest) : undefined;
   }
 
+  /** Resolves with the image's blobs in the store, and exports the image unless all of them are still there. */
   async #pack(): Promise<PackedImage> {
     const { store, pack } = this.#ports;
     if (this.#packed !== undefined) {
@@ -59,6 +61,7 @@ export class ExportedImage implements SharedImage {
     }
     const { at, error } = this.#failure;
     const isRecent = systemClock.now() - at < limits.pullRememberedMs;
+    // A refusal for an unknown origin is repeated until the origin is known. Any other failure is repeated only for a while.
     if (error instanceof UnknownOrigin ? this.mayBeOfRegistry : isRecent) throw error;
     this.#packing ??= pack().finally(() => {
       this.#packing = undefined;

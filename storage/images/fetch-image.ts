@@ -32,6 +32,7 @@ export class ImageFetch implements SharedImage {
   readonly #manifests = new Map<string, Manifest>();
   /** The sizes of the blobs that the manifests name, by digest. */
   readonly #sizes = new Map<string, number>();
+  /** The blobs that this fetch protects from eviction until it ends. */
   readonly #held = new Set<Blob>();
   #root: Manifest | undefined;
   #failure = '';
@@ -92,6 +93,7 @@ export class ImageFetch implements SharedImage {
   async #complete(pulled: string, root: Manifest): Promise<void> {
     const { engine } = this.#ports;
     const image = await inspectImage(engine, pulled);
+    // `variantsOf` lists the platforms whose content the engine has. If there is one, nothing was skipped.
     if (image === undefined || (await variantsOf(engine, image)).length > 0) return;
     const skipped: Blob[] = [];
     for (const { digest } of [...this.#manifests.values()].flatMap(({ layers }) => layers)) {
@@ -120,6 +122,7 @@ export class ImageFetch implements SharedImage {
   async #rootOf(peer: ImagePeer): Promise<Manifest> {
     const manifest = manifestFrom(await peer.manifest(this.#scope));
     const { id } = peer.source;
+    // An image's ID is its manifest's digest in the containerd store, and its configuration's digest in the classic store.
     if (manifest === undefined || ![manifest.digest, manifest.config?.digest].includes(id))
       throw new Error('it sent the manifest of another image');
     return manifest;
@@ -151,10 +154,12 @@ export class ImageFetch implements SharedImage {
     return manifest;
   }
 
+  /** Returns the store's blob for a digest that a manifest names, without fetching its bytes. It stays reserved until the fetch ends. */
   async #layer(digest: string): Promise<Blob | undefined> {
     const size = this.#sizes.get(digest);
     if (size === undefined) return undefined;
     const blob = await this.#ports.store.hold(digest, size);
+    // `run` releases each blob only once, so a repeated request must not hold it twice.
     if (this.#held.has(blob)) this.#ports.store.release(blob);
     this.#held.add(blob);
     return blob;

@@ -31,6 +31,7 @@ export interface ImageListenerOptions {
   readonly memberOf: MemberOf;
   /** Returns an offered image by its ID and the ticket that a manager has given to the requesting node. */
   readonly find: (id: string, ticket: string) => SharedImage | undefined;
+  /** Serves volume transfers, which share this port. */
   readonly volumes?: Pick<VolumeSender, 'serve'>;
   /** Bytes per second for all nodes together; 0: no limit. */
   readonly bytesPerS: number;
@@ -39,11 +40,15 @@ export interface ImageListenerOptions {
 
 export interface ImageListener {
   readonly port: number;
+  /** Loads the node's current certificate for new connections. */
   renew(): void;
   close(): Promise<void>;
 }
 
-/** The header that lists which pieces of a blob are present (`Blob.pieces`). It is absent if the pieces are as large as chunks. */
+/**
+ * The header that lists which pieces of a blob are present (`Blob.pieces`). Blobs are transferred in pieces, whose size depends on the
+ * blob's. A chunk is the largest piece size, and the header is absent if the pieces have that size.
+ */
 export const piecesHeader = 'natswarm-pieces';
 /** The header that lists which chunks are present (`Blob.chunks`). It is always sent, because a layer of many GB has no other. */
 export const chunksHeader = 'natswarm-chunks';
@@ -129,10 +134,12 @@ class Sender {
     const [, ticket = ''] = /^Bearer ([0-9a-f]{64})$/.exec(req.headers.authorization ?? '') ?? [];
     const image = find(`sha256:${id}`, ticket);
     if (image === undefined) return refuse(res, 403);
+    // Only downloads count towards the limit on concurrent sends. The status 503 tells the other node to try again later.
     const cost = req.method === 'GET' ? 1 : 0;
     if (this.#sending + cost > limits.imageSendsMax) return refuse(res, 503);
     this.#sending += cost;
     try {
+      // Without a digest, the request is for the root manifest. The result is undefined if its export is still running.
       const found =
         digest === undefined
           ? await withinExportWait(this.#rootOf(image))
@@ -163,7 +170,7 @@ class Sender {
     const { digest, size, file } = blob;
     const headers = { 'docker-content-digest': digest, 'content-type': 'application/octet-stream' };
     if (req.method === 'HEAD') {
-      // for one layer of many GB both would be too long
+      // If pieces are as large as chunks, both headers would be the same, and together too long for a layer of many GB.
       const isFine = blob.pieceBytes < limits.imageChunkBytes;
       const pieces = {
         [chunksHeader]: blob.chunks,

@@ -80,6 +80,7 @@ export class ImagePeer {
       for await (const bytes of inLargerParts(res, limits.imagePieceBytes)) {
         await writeAt(file, bytes, at);
         at += bytes.length;
+        // Mark every piece whose last byte is now written.
         for (
           ;
           piece < run.first + run.count && blob.spanOf({ first: piece, count: 1 }).end <= at;
@@ -138,6 +139,7 @@ function requireStatus(res: IncomingMessage, wanted: number): void {
   const { statusCode = 0 } = res;
   if (statusCode === wanted) return;
   res.resume();
+  // The node does not have the blob yet (404) or these pieces (416), or it is exporting or at its limit of sends (503).
   if ([404, 416, 503].includes(statusCode)) throw new Busy('it is busy');
   if (statusCode === unknownOriginStatus)
     throw new NotServed(

@@ -27,17 +27,20 @@ export interface ImagePeersOptions {
   readonly report: Report;
 }
 
+/** A node that offers the image. If its offer has `isPart`, it is still fetching the image itself. */
 interface Candidate {
   readonly peer: ImagePeer;
+  /** The number of requests to it that are in flight. */
   running: number;
+  /** How many requests in a row have failed. */
   failures: number;
   /** How often in a row it was busy. */
   refusals: number;
   /** The clock time until which the node gets no requests, in ms. */
   backoffUntil: number;
-  /** The size of a request to this node. It shrinks for a slow node, so that no piece waits long. */
+  /** The size of a run, the consecutive pieces that one request fetches. It shrinks for a slow node, so that no piece waits long. */
   runBytes: number;
-  /** The node's last report of its pieces of each blob, and when it was requested. */
+  /** The node's last report on each blob, with one character per piece (`1` if it has the piece), and when that was requested. */
   readonly pieces: Map<string, { text: string; at: number }>;
 }
 
@@ -82,6 +85,7 @@ export class ImagePeers {
     for (; !scope.aborted; await pause(systemClock, searchEveryMs, scope)) await this.search();
   }
 
+  /** Updates the candidates from the leader's list. A node with a new ticket or address starts afresh, without its earlier failures. */
   async search(): Promise<void> {
     const { sources, tls, memberOf } = this.#options;
     for (const source of await sources()) {
@@ -159,6 +163,10 @@ export class ImagePeers {
     for (const { peer } of this.#candidates.values()) peer.close();
   }
 
+  /**
+   * Fetches the blob's missing pieces in several concurrent loops, and adds each node that has sent some to `senders`.
+   * @param only the ID of the one node to fetch from, if any
+   */
   async #fetchAll(
     blob: Blob,
     senders: Set<string>,
@@ -178,9 +186,9 @@ export class ImagePeers {
         if (blob.left !== left) movedAt = now;
         ({ left } = blob);
         const isLeft = this.#usable(only).length > 0;
-        // then another one sends all of it
+        // The one chosen node has failed. Return with the blob incomplete, so that `fetch` starts over with another node.
         if (!isLeft && only !== undefined) return;
-        // a sender that restarts is offered again, with a new ticket
+        // Even if all candidates have failed, wait until the transfer counts as stalled: a node that restarts is offered again.
         if (this.#candidates.size === 0 || now - movedAt > stalledMs) throw this.#failure();
         await pause(systemClock, idleMs, scope);
       }
@@ -220,6 +228,7 @@ export class ImagePeers {
     }
   }
 
+  /** Chooses the next run of pieces and the node to request it from. Returns undefined if nothing can be requested now. */
   #next(blob: Blob, only: string | undefined, scope: AbortSignal) {
     const own = blob.pieces;
     if (!own.includes(pieceStates.missing)) return undefined;
@@ -239,7 +248,7 @@ export class ImagePeers {
     return choosePieces(own, holders, this.#share());
   }
 
-  /** Returns this node's position among those that are fetching the image. */
+  /** Returns this node's position among those that are fetching the image. Each prefers other pieces, so that they can exchange them. */
   #share(): PieceShare {
     const { nodeId } = this.#options;
     const partial = this.#usable().filter(({ peer }) => peer.source.isPart === true);
@@ -252,6 +261,7 @@ export class ImagePeers {
     const { digest } = blob;
     const known = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
     const now = systemClock.now();
+    // A report of only `1`s means that the node has the whole blob, so it needs no refresh.
     if (now - known.at < piecesPollMs || /^1+$/.test(known.text)) return known.text;
     pieces.set(digest, { ...known, at: now });
     const polled = peer.pieces(blob, scope).then((text) => {

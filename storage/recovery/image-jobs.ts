@@ -22,7 +22,10 @@ import { Repository } from '../volumes/restic.ts';
 
 type ImageJob = Extract<VolumeJob, { do: 'save-image' | 'load-image' }>;
 
-/** Copies an image between this node's engine and the repository. `reference` is the ID of the one to save, or the name to give. */
+/**
+ * Backs up an image from this node's engine to a restic repository, or restores it. The job's `image.reference` is the ID of the image
+ * to save, or the name for the restored one. `image.key` is the content hash by which the repository finds the build.
+ */
 export async function runImageJob(
   engine: EngineClient,
   job: ImageJob,
@@ -64,9 +67,10 @@ const load: Work = async (engine, repository, { reference, key }, scope) => {
   const restic = repository.dump(id, scope);
   const [result] = await Promise.all([loadImage(engine, restic.stdout, scope), restic.done]);
   const loaded = await inspectImage(engine, /sha256:[0-9a-f]{64}/.exec(result)?.[0] ?? '');
-  // any node with the secret can write to the repository
+  // The content is verified, because any node with the repository's secret could have stored another image under this key.
   if (!loaded || !(await variantsOf(engine, loaded)).some((one) => keyOf(one) === key))
     throw new Error('the repository holds another image in its place');
+  // If another build has the name on this node, it keeps it, and the restored one gets the alias tag `natswarm-KEY`.
   const present = await inspectImage(engine, reference);
   const name = present && present.Id !== loaded.Id ? aliasOf(reference, key) : withTag(reference);
   const colon = name.lastIndexOf(':');

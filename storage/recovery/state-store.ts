@@ -24,14 +24,19 @@ export function readSnapshot(
   });
 }
 
+/** Returns the restic tags of all completely saved images. Each image's snapshot is tagged `image=…` with its content hash. */
 export const savedImageTags: RecoveryStore['savedImageTags'] = async (access, scope) => {
   const repository = new Repository(...imageRepository(access));
-  // the images can be saved again, so a new repository loses nothing
+  // `true` creates the repository if it is absent. That loses nothing, because the images can be saved again.
   const stored = await repository.open(scope, true);
   await repository.unlock(scope);
   return new Set(completeSnapshots(stored).flatMap(({ tags }) => tags));
 };
 
+/**
+ * Saves the cluster state, reads it back to verify it, and only then marks the snapshot as complete and applies the retention. Returns
+ * the tags of the remaining snapshots, which name the images that must be kept.
+ */
 export const saveState: RecoveryStore['saveState'] = async (access, state, scope) => {
   const { content, at, imageKeys, keep, mayCreate } = state;
   const repository = new Repository(...stateRepository(access));
@@ -55,10 +60,12 @@ export const saveState: RecoveryStore['saveState'] = async (access, state, scope
   );
   const expired = expiredSnapshots(stored, run, keep);
   const warning = await repository.expire(expired, scope);
+  // After a warning, the expired snapshots may still exist, so their images are still needed.
   const remaining = stored.filter((one) => warning !== undefined || !expired.includes(one.id));
   return { warning, neededTags: new Set(remaining.flatMap((one) => one.tags)) };
 };
 
+/** Deletes all snapshots in the image repository except those of the complete images that a saved state needs. */
 export const expireImages: RecoveryStore['expireImages'] = async (access, neededTags, scope) => {
   const repository = new Repository(...imageRepository(access));
   const stored = await repository.open(scope);
@@ -71,6 +78,7 @@ export const expireImages: RecoveryStore['expireImages'] = async (access, needed
   );
 };
 
+/** Checks that these images can be restored, by reading each one and discarding the data. Rejects if one is missing or unreadable. */
 export const readImages: RecoveryStore['readImages'] = async (access, images, scope) => {
   const repository = new Repository(...imageRepository(access));
   const snapshots = completeSnapshots(await repository.open(scope));

@@ -65,6 +65,10 @@ export const listArchive = (scope: AbortSignal): Launched =>
     { scope, sandbox: { capabilities: [], root: {} } },
   );
 
+/**
+ * Starts tar in a sandbox, to extract the archive on its stdin into a directory.
+ * @param hasProtectedAttributes whether tar gets `CAP_SYS_ADMIN`, which some extended attributes need. Without it, such a one is an error.
+ */
 export const extractInto = (
   cwd: string,
   scope: AbortSignal,
@@ -85,6 +89,7 @@ export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
     cwd,
     scope: end.signal,
     sandbox: copyingVolume,
+    // tar exits with 1 if a file changed while it was read. That counts as success if the volume may be in use.
     tolerated: Number(mayChange),
   });
   async function* incoming(): AsyncGenerator<Uint8Array> {
@@ -111,7 +116,7 @@ export function receiveArchive(
   const cut = new AbortController();
   const fail = (): void => cut.abort(new Error('the archive is incomplete'));
   const timer = setTimeout(fail, silenceMs);
-  // an upload cannot be repeated if it turns out to have protected attributes
+  // `true` allows protected attributes from the start, because an upload cannot be repeated if it turns out to have some.
   const { stdin, done } = extractInto(dir, firstToEnd([scope, cut.signal]), true);
   const trailer = new Trailer();
   let bytes = 0;

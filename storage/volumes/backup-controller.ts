@@ -26,6 +26,7 @@ import { type Limit, withPrograms } from './programs.ts';
 import { containersUsing } from './stores.ts';
 import { VolumeBackup } from './volume-backup.ts';
 
+/** The container status of a task that the daemon runs itself, without a container. */
 export const noContainer: ContainerStatus = { id: '', pid: 0, exitCode: 0 };
 /** Limit for the leader to stop the volume's users, ms. */
 const stopTimeoutMs = 300_000;
@@ -47,6 +48,9 @@ export interface BackupHost {
  * Runs a backup as a task. `prepare` opens the repositories and makes a first pass, `start` takes the last changes, and `wait` uploads
  * them, commits the snapshots and applies the retention. So a service is frozen or stopped only while the task is `starting`. An
  * interrupted backup fails, and the job's restart policy repeats it.
+ *
+ * The plan's method decides how the files are read: `live` while the containers run, `pause` while they are frozen, and `stop` while the
+ * services are stopped. The other methods save the output of a dump command.
  */
 export class BackupController implements Controller {
   readonly #context: StorageTask & BackupHost;
@@ -65,7 +69,7 @@ export class BackupController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const { engine, task, files, livePasses, stageFailures } = this.#context;
     const { volumes, method } = this.#plan;
-    // A snapshot of an outdated copy would become the latest one in the volume's history.
+    // Refuse a copy from which the volume was moved away. Its snapshot would become the latest one in the volume's history.
     await requireUnmarked(engine, task);
     const [secret] = (await files(scope)).files ?? [];
     const common = {
@@ -103,7 +107,7 @@ export class BackupController implements Controller {
         backup.commit(own),
       );
       this.#context.stageFailures.delete(this.#context.task.serviceId);
-      // An omitted disk fails the run before the retention, because only older snapshots may have its files.
+      // If the backup has left out a disk, the run fails before the retention applies, because only older snapshots may have its files.
       const omissions = await mapConcurrently(this.#backups, scope, (backup) =>
         backup.checkOmissions(),
       );
@@ -148,11 +152,12 @@ export class BackupController implements Controller {
     });
   }
 
+  /** Remembers whether the job's next attempt must run without a stage, because the stage has caused this failure. */
   #noteFailure(error: unknown): void {
     const { stageFailures, task } = this.#context;
     if (error instanceof StageError)
       setNewest(stageFailures, task.serviceId, error.reason, stageFailuresMax);
-    // only a stage can keep this job within its downtime limit
+    // The downtime limit was exceeded. Only a stage can keep this job within it, so the next run tries one again.
     if (error instanceof FinalError) stageFailures.delete(task.serviceId);
   }
 
@@ -161,7 +166,8 @@ export class BackupController implements Controller {
     const limit = this.#limit('would need');
     const since = performance.now();
     await this.#take(scope, false);
-    // the first round had all changes since the first pass began
+    // The first round had to copy all changes since the first pass began, so it may be slow. If it took more than half of the downtime
+    // limit, a second round must stay within the limit. Otherwise the backup fails now, before it causes any downtime.
     if (limit.ms !== undefined && performance.now() - since > limit.ms / 2)
       await withPrograms(scope, (own) => this.#take(own, false), limit);
   }
@@ -176,10 +182,12 @@ export class BackupController implements Controller {
     return { ms: (method !== 'live' && maxDowntimeMs) || undefined, why };
   }
 
+  /** Copies each volume's latest changes. `isQuiesced` says whether its containers are frozen or stopped; if not, this is a rehearsal. */
   async #take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
     await mapConcurrently(this.#backups, scope, (backup, own) => backup.take(own, isQuiesced));
   }
 
+  /** Captures the data by the plan's method. `live` has nothing to do here, because `prepare` has already read the files. */
   async #read(scope: AbortSignal): Promise<void> {
     const { engine, task, freezer } = this.#context;
     const { method, volumes } = this.#plan;
@@ -195,6 +203,7 @@ export class BackupController implements Controller {
       );
   }
 
+  /** Copies the last changes once the volume's containers have stopped. Fails if one has started meanwhile, because it may have written. */
   async #takeStopped(scope: AbortSignal): Promise<void> {
     const [{ engine }, { volume }] = [this.#context, this.#plan];
     await untilUnused(engine, volume, stopTimeoutMs, scope);

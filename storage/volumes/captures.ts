@@ -65,14 +65,15 @@ async function firstPass(source: CaptureSource, scope: AbortSignal): Promise<Sav
   const { repository, dir, parent } = source;
   if (await isEmptyDir(dir)) return undefined;
   const since = `@${Math.floor(Date.now() / 1_000) - 1}`;
-  // only the first write to a clean page of a mapped file changes the file's times
+  // Later passes find changes by file times. A write through mmap updates them only if the page was clean, so all pages are flushed.
   await flushDisk(dir, scope);
   const tags = [...source.tags, snapshotTags.firstPass, `root=${await ownerOf(dir)}`];
   const saved = await repository.saveLive(
     { tags, source: dir, parent, stallMs: stallMs.running },
     scope,
   );
-  // further writes to these need not show, so no later pass may take them for unchanged
+  // Files that changed during this pass may have dirty pages again, so further writes need not update their times. Touching them gives
+  // them a new ctime, so that no later pass takes them for unchanged.
   const find = `find . -type f -newerct ${since} -exec touch -ac {} +`.split(' ');
   await outputOf(find, { cwd: dir, scope, sandbox: touchingVolume, tolerated: 1 });
   return saved;
@@ -88,13 +89,14 @@ export function liveCapture(source: CaptureSource): Capture {
     take: async () => undefined,
     async finish(scope) {
       if (first !== undefined && first.error === undefined) return { id: first.id, tags: [] };
-      // a file that was deleted during the first pass is gone now. One that cannot be read fails the backup
+      // The first pass found no files or had an error, so a second one runs. A file that was merely deleted during the first is gone now,
+      // whereas one that cannot be read fails the backup.
       return saveTree(source, source.dir, { parent: first?.id, stallMs: stallMs.running }, scope);
     },
   };
 }
 
-/** The stage has failed too late to be given up, so the backup must be repeated without one. */
+/** The stage (the local copy of the changes) has failed too late to fall back to reading the volume, so the backup must be repeated. */
 export class StageError extends Error {
   readonly reason: string;
 
@@ -115,6 +117,9 @@ const orStageError = <T>(work: Promise<T>, scope: AbortSignal): Promise<T> =>
 /**
  * The capture for the methods `pause` and `stop`. It copies the last changes to a local stage, and uploads them after the users have
  * resumed. Without a stage, restic reads the volume itself, and its users wait for the repository.
+ *
+ * The stage is a directory tree that stands in for the volume. A file that the first pass has uploaded is only a placeholder there: a
+ * sparse file with the same size and attributes, which restic takes for unchanged and does not read. All other files are real copies.
  */
 export class DirectoryCapture implements Capture {
   readonly #source: CaptureSource;
@@ -122,6 +127,7 @@ export class DirectoryCapture implements Capture {
   #first: Saved | undefined;
   /** The backup, if it is complete before the users resume. */
   #taken: Captured | undefined;
+  /** Why there is no stage, for the backup's warning. */
   #whyDirect: string;
 
   constructor(source: CaptureSource) {
@@ -147,8 +153,9 @@ export class DirectoryCapture implements Capture {
   }
 
   /**
-   * Uploads the stage in two passes, which prove where each content comes from. The base has only the placeholders, all with the contents
-   * of the first pass. The last pass must leave those as they are, and it reads every copy, because the base has nothing at their paths.
+   * Uploads the stage in two passes, so that restic's file counts prove that it never read an empty placeholder or skipped a copy. The base
+   * snapshot has only the placeholders, which must all count as unmodified since the first pass. The copies are then added to the tree,
+   * and restic must read each of them, because the base has nothing at their paths.
    */
   async finish(scope: AbortSignal): Promise<Captured> {
     if (this.#taken !== undefined) return this.#taken;
@@ -163,6 +170,7 @@ export class DirectoryCapture implements Capture {
     return saveTree(this.#source, stage.tree, { stallMs: stallMs.running }, scope);
   }
 
+  /** Copies the changes to the stage. If there are none and the first pass had no error, its snapshot already is the backup. */
   async #takeChanges(stage: Stage, scope: AbortSignal): Promise<void> {
     const first = this.#first;
     const isChanged = await stage.list(scope);
@@ -170,6 +178,7 @@ export class DirectoryCapture implements Capture {
     else this.#taken = { id: first.id, tags: [] };
   }
 
+  /** Lets restic read the volume itself. A rehearsal uploads the changes in advance, so that less is left for the downtime. */
   async #takeDirectly(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
     const { repository, dir, tags } = this.#source;
     const options = {
@@ -183,6 +192,7 @@ export class DirectoryCapture implements Capture {
       await repository.saveLive({ ...options, tags, source: dir }, scope);
   }
 
+  /** Saves the stage's tree, and throws a `StageError` unless restic counts the expected added, changed and unmodified files. */
   async #saveProven(
     source: string,
     parent: string | undefined,

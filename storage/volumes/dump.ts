@@ -44,14 +44,15 @@ export async function launchDump(
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
   const variables = await variablesOf(engine, container, scope);
+  // The engine cannot stop an exec. So the dump's processes are marked with an environment variable, by which `endScript` finds them.
   const ofJob = `NATSWARM_DUMP=${jobId}-`;
   const mark = ofJob + randomUUID();
-  // the engine cannot end an exec; a container without these programs keeps it
+  // Failures are ignored: in a container without `sh` or `grep`, the dump keeps running.
   const end = (marked: string): Promise<unknown> =>
     execIn(engine, container, ['sh', '-c', endScript, marked], {
       scope: timeoutSignal(endTimeoutMs),
     }).catch(() => undefined);
-  // a daemon that was killed has left its dump running
+  // End any earlier dump of this job, which a killed daemon may have left running.
   await end(ofJob);
   const start = (command: readonly string[], tolerated?: number): Dump => {
     const stdout = new PassThrough().on('error', () => undefined);
@@ -72,6 +73,7 @@ export async function launchDump(
     return { stdout, done };
   };
   const [program, flag, script = ''] = plan.command;
+  // A script with a pipe (`|`, not `||`) runs in a shell with pipefail if there is one, so that a failed dump is not saved as a backup.
   const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
   if (!hasPipeline) return start(plan.command);
   for (const shell of strictShells) {
@@ -85,8 +87,8 @@ export async function launchDump(
 }
 
 /**
- * Returns the container's variables, which a dump may print although they are not in the spec of its job. Lists of paths are left out,
- * because images define them, and errors name them.
+ * Returns the values of the container's environment variables, to redact them from the dump's error output, because they may be
+ * passwords. Paths and lists of paths, such as `PATH`, are not redacted, because images define them and error messages need them.
  */
 async function variablesOf(
   engine: EngineClient,
@@ -97,6 +99,7 @@ async function variablesOf(
   return variableValues(Config.Env ?? []).filter(({ text }) => !/^\/[a-z\d/:._-]*$/.test(text));
 }
 
+/** Returns the running container in which to dump: one of the plan's service, or else of the only service that uses the volume. */
 async function containerFor(
   engine: EngineClient,
   { volume, service }: BackupPlan,
@@ -105,6 +108,7 @@ async function containerFor(
   const ids = new Map(
     running.map(({ Id, Labels }) => [Labels['com.docker.swarm.service.name'], Id]),
   );
+  // Standalone containers have no service label.
   ids.delete(undefined);
   if (service === undefined && ids.size > 1)
     throw new Error(
@@ -118,6 +122,7 @@ async function containerFor(
   return id;
 }
 
+/** Copies a dump's output. Rejects if the command fails, or if its output is empty or gzip data without content. */
 export async function copyDump(dump: Dump, to: Writable): Promise<void> {
   let head = Buffer.alloc(0);
   for await (const data of dump.stdout as AsyncIterable<Buffer>) {
@@ -129,7 +134,10 @@ export async function copyDump(dump: Dump, to: Writable): Promise<void> {
     throw new Error('the dump command has printed nothing');
 }
 
-/** Copies a tar archive without its gzip compression. Resolves with its place in the volume `dir`, or why it has none. */
+/**
+ * Copies the tar archive of `--dump-tar` without its gzip compression, and checks that it is complete. It compares the entries with the
+ * files in the volume `dir`, and resolves with the directory in which they belong, or with the reason why none matches.
+ */
 export async function copyTarDump(
   dump: Dump,
   to: Writable,

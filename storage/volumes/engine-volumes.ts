@@ -28,6 +28,7 @@ export function directoryOf(name: string, volume: EngineVolume | undefined): str
     throw volumeRefusal(`volume ${volumeDisplayName(name)} does not exist on its node`);
   const { Driver, Mountpoint, Options } = volume;
   const { device, o = '' } = Options ?? {};
+  // With the local driver, the option `device` is a host directory only if the mount options (`o`) contain `bind` or `rbind`.
   if (Driver !== 'local' || (device !== undefined && !/\br?bind\b/.test(o)))
     throw volumeRefusal(
       `volume ${name} is a device or network storage, which natswarm does not copy`,
@@ -79,6 +80,10 @@ export async function untilUnused(
   }
 }
 
+/**
+ * The conditions for erasing a copy. `dataId` is the identity that its data must still have. With `mustBeUnchanged`, no file may have
+ * changed since a move sent it. Both are checked against notes, small values that natswarm stores beside the volume's files.
+ */
 type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
 
 /**
@@ -93,7 +98,8 @@ export async function eraseVolume(
 ): Promise<void> {
   const volume = isDirectory(name) ? undefined : await findStore(engine, name);
   if (volume === undefined) return;
-  // the engine deletes the files first, so one that is half erased still has its identity, or no files
+  // Refuse if the volume holds other data than the leader means. An interrupted erase can still be repeated: the engine deletes the
+  // files first, so the volume then either still has its note `id`, or has no data directory.
   if (dataId && existsSync(volume.Mountpoint) && (await readNote(volume, 'id')) !== dataId)
     throw volumeRefusal(`volume ${name} has other data now`);
   await untilUnused(engine, name, 0, scope);
@@ -104,7 +110,7 @@ export async function eraseVolume(
   if (foreign)
     throw volumeRefusal(`container ${foreign.Names[0]?.slice(1)} refers to volume ${name}`);
   for (const { Id } of containers) await removeContainer(engine, Id, scope);
-  // an interrupted deletion must not pass for a change
+  // Deleting files changes their directories. The note `sent` is removed first, so that a retry does not take that for a user's change.
   await writeNote(volume, 'sent', undefined);
   await removeStore(engine, volume).catch((error: unknown) => {
     if (!(error instanceof EngineReply)) throw error;
