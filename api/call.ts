@@ -129,7 +129,7 @@ export interface ObjectActions {
   readonly list: (deps: Deps, request: ListRequest) => Promise<RouteReply>;
   readonly show: (
     deps: Deps,
-    word: string,
+    idOrName: string,
     options?: { readonly withDefaults?: boolean; readonly withStatus?: boolean },
   ) => Promise<RouteReply>;
   readonly create: (deps: Deps, caller: Caller, given: ObjectRequest) => Promise<RouteReply>;
@@ -143,7 +143,7 @@ export interface ObjectActions {
   readonly remove: (
     deps: Deps,
     caller: Caller,
-    word: string,
+    idOrName: string,
     signal: AbortSignal,
     force?: boolean,
   ) => Promise<RouteReply>;

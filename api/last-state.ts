@@ -6,8 +6,8 @@ import type { LocalSwarm } from './ports.ts';
 import { fieldsOrNone } from './view/readable.ts';
 
 /** How long a connection's further reads get the last known state without waiting for a leader, ms. One CLI command sends several. */
-const atOnceMs = 10_000;
-const text = 'last known state: the swarm has no leader';
+const skipLeaderWaitMs = 10_000;
+const staleText = 'last known state: the swarm has no leader';
 
 export const isNoLeader = (error: unknown): boolean =>
   error instanceof Fault && error.reason === 'no-leader';
@@ -23,7 +23,7 @@ export const asLastKnown = (swarm: LocalSwarm): LocalSwarm =>
   });
 
 export function warnOfLastState({ res }: RouteCall): void {
-  res.setHeader('Warning', `110 natswarm "${text}"`);
+  res.setHeader('Warning', `110 natswarm "${staleText}"`);
 }
 
 /** Marks an object as stale in a field that clients display: the state for `docker node ls`, the error for `docker service ps`. */
@@ -31,12 +31,12 @@ function markedStale(route: string, object: unknown): unknown {
   const { Status, ...rest } = fieldsOrNone(object);
   const status = fieldsOrNone(Status);
   if (route.startsWith('GET /nodes'))
-    return { ...rest, Status: { ...status, State: 'unknown', Message: text } };
+    return { ...rest, Status: { ...status, State: 'unknown', Message: staleText } };
   if (route.startsWith('GET /tasks'))
-    return { ...rest, Status: { ...status, Err: status['Err'] || text } };
+    return { ...rest, Status: { ...status, Err: status['Err'] || staleText } };
   if (route === 'GET /services/{id}') {
     const { Reasons: reasons } = rest;
-    const all = [text, ...(Array.isArray(reasons) ? reasons : [])];
+    const all = [staleText, ...(Array.isArray(reasons) ? reasons : [])];
     return { ...fieldsOrNone(object), Reasons: all };
   }
   return object;
@@ -65,7 +65,7 @@ export class LastState {
       return await handle(call);
     } catch (error) {
       if (!isNoLeader(error)) throw error;
-      this.#until.set(socket, performance.now() + atOnceMs);
+      this.#until.set(socket, performance.now() + skipLeaderWaitMs);
       return this.#replyFromLastState(route, fallback, call);
     }
   }

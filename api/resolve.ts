@@ -55,12 +55,12 @@ export function pick<T extends { readonly id: string }>(
   // every ID begins with the empty text
   if (word === '') return undefined;
   const named: T[] = [];
-  const started: T[] = [];
+  const prefixMatches: T[] = [];
   for (const object of objects) {
     if (isNamed(object)) named.push(object);
-    else if (object.id.startsWith(word)) started.push(object);
+    else if (object.id.startsWith(word)) prefixMatches.push(object);
   }
-  const found = named.length > 0 ? named : started;
+  const found = named.length > 0 ? named : prefixMatches;
   if (found.length > 1)
     throw daemonFault(
       'InvalidArgument',

@@ -7,14 +7,14 @@ import { refusalBody } from './wire-fault.ts';
 
 /* Schemas of the messages that distribute locally built images between nodes, and that list and remove a node's images. */
 
-const word = name(limits.descriptionNameMax);
+const shortName = name(limits.descriptionNameMax);
 const image = name(limits.statusTextLengthMax);
 const line = cutLine(limits.statusTextLengthMax);
 const imageId = v.pipe(v.string(), v.regex(/^sha256:[0-9a-f]{64}$/));
 const key = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/));
 
 /** A node's request for the nodes from which it can fetch the image of one of its tasks. */
-const sourcesRequest = v.object({ taskId: word });
+const sourcesRequest = v.object({ taskId: shortName });
 export const sourcesRequestFrom = (body: unknown): string | undefined =>
   readAs(sourcesRequest, body)?.taskId;
 
@@ -25,7 +25,7 @@ export const sourcesRequestFrom = (body: unknown): string | undefined =>
 const offer = v.object({
   id: imageId,
   key,
-  platform: v.object({ architecture: word, os: word }),
+  platform: v.object({ architecture: shortName, os: shortName }),
   createdAt: count,
   port: countWithin(1, 65_535),
   ticket: key,
@@ -49,9 +49,9 @@ export function offersFrom(body: unknown): readonly ImageOffer[] | undefined {
 
 const source = v.object({
   ...offer.entries,
-  nodeId: word,
-  name: word,
-  addr: word,
+  nodeId: shortName,
+  name: shortName,
+  addr: shortName,
 }) satisfies v.GenericSchema<unknown, ImageSource>;
 
 const sources = cutList(source, limits.imageSourcesMax);
@@ -90,7 +90,7 @@ export const hasBuildFrom = (body: unknown): boolean | undefined =>
 /** Requests that a node fetch an image for a release. An empty credential stands for none. */
 const prefetchRequest = v.object({
   prefetch: image,
-  releaseId: word,
+  releaseId: shortName,
   credentials: v.pipe(v.array(v.string()), v.minLength(1), v.maxLength(2)),
   pins,
   sources,

@@ -58,7 +58,7 @@ export async function whileResponsive<T>(
   host: DaemonHost,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const [done, silent] = [new AbortController(), new AbortController()];
+  const [done, workScope] = [new AbortController(), new AbortController()];
   // a ping must not queue behind slow requests
   const unpooled = { ...host, pool: undefined };
   const watch = async (): Promise<never> => {
@@ -76,9 +76,9 @@ export async function whileResponsive<T>(
     }
   };
   try {
-    return await Promise.race([work(silent.signal), watch()]);
+    return await Promise.race([work(workScope.signal), watch()]);
   } catch (error) {
-    silent.abort();
+    workScope.abort();
     throw error;
   } finally {
     done.abort();
@@ -89,14 +89,14 @@ const unreachable = ({ url, from }: DaemonHost, why: string): Error =>
   new Error(`cannot reach the daemon at ${pathIn(url)} (${from}): ${why}`);
 
 /** The explanations of connection errors, by Node's error code. Some codes mean something else through an SSH tunnel. */
-const causes: Readonly<Record<string, string>> = {
+const textsByErrorCode: Readonly<Record<string, string>> = {
   EACCES: 'permission denied; run as root or join the docker group',
   ENOENT: 'no such socket; is natswarm running?',
   ECONNREFUSED: 'connection refused; is natswarm running?',
   ABORT_ERR: 'request timed out',
 };
-const tunnelCauses: typeof causes = {
-  ...causes,
+const tunnelTextsByErrorCode: typeof textsByErrorCode = {
+  ...textsByErrorCode,
   ECONNREFUSED: 'the SSH connection was lost; run the command again',
   ECONNRESET: 'the connection was closed; is natswarm running?',
 };
@@ -109,14 +109,14 @@ const sendUntil = (
 ): Promise<IncomingMessage> =>
   send(host, { ...daemonRequest, signal: firstToEnd([end, daemonRequest.signal ?? end]) }).catch(
     (error: NodeJS.ErrnoException) => {
-      const known = host.tunnel === undefined ? causes : tunnelCauses;
-      const cause = known[error.code ?? ''] ?? errorText(error);
+      const texts = host.tunnel === undefined ? textsByErrorCode : tunnelTextsByErrorCode;
+      const explanation = texts[error.code ?? ''] ?? errorText(error);
       if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
-        throw new TunnelLost(unreachable(host, cause).message);
+        throw new TunnelLost(unreachable(host, explanation).message);
       // If the user has not chosen this local daemon explicitly, they may have meant a remote swarm in another Docker context.
       const isImplicitHost = host.dockerContext === 'guessed' || host.from === localHost.from;
       const advice = isImplicitHost ? contextAdvice() : undefined;
-      throw unreachable(host, advice === undefined ? cause : `${cause}\n${advice}`);
+      throw unreachable(host, advice === undefined ? explanation : `${explanation}\n${advice}`);
     },
   );
 
@@ -270,8 +270,8 @@ export function withVersionCheck(host: DaemonHost): DaemonHost {
  */
 export async function findHostOfAnyVersion(flag: string | undefined): Promise<DaemonHost> {
   const host = await withTunnel(await withFailover(hostFrom(flag)));
-  const isDockers = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
-  if (!isDockers || isRemoteDaemon(host.url)) return host;
+  const isFromDockerSettings = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
+  if (!isFromDockerSettings || isRemoteDaemon(host.url)) return host;
   // Docker's own settings may lead to a plain Docker Engine, which responds to natswarm's routes with 404.
   const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
   if (status !== 404) return host;

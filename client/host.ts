@@ -61,12 +61,13 @@ export function hostFrom(flag: string | undefined, env: Env = process.env): Daem
   // NATSWARM_HOST is also the daemon's own setting, so it may list several addresses.
   const natswarmHosts = (env['NATSWARM_HOST'] ?? '').split(',').map((url) => url.trim());
   // An address that is not TCP, such as the unix socket, is preferred.
-  const own =
+  const natswarmUrl =
     natswarmHosts.find((url) => !url.startsWith('tcp:') && url !== '') ??
     natswarmHosts.find(Boolean);
-  if (own !== undefined) return withTls({ url: urlOf(own), from: 'NATSWARM_HOST' }, env);
-  const docker = env['DOCKER_HOST']?.trim() ?? '';
-  if (docker !== '') return withTls({ url: urlOf(docker), from: 'DOCKER_HOST' }, env);
+  if (natswarmUrl !== undefined)
+    return withTls({ url: urlOf(natswarmUrl), from: 'NATSWARM_HOST' }, env);
+  const dockerUrl = env['DOCKER_HOST']?.trim() ?? '';
+  if (dockerUrl !== '') return withTls({ url: urlOf(dockerUrl), from: 'DOCKER_HOST' }, env);
   return contextHost(env) ?? localHost;
 }
 

@@ -4,10 +4,10 @@ const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 
 /** Exits on Ctrl+C and similar signals, and prints a line that describes the state in which the command leaves things. */
 export class Interruption {
-  #line = '';
-  #isHeld = false;
+  #exitMessage = '';
+  #defersSignal = false;
   /** The exit code for the last signal, 128 plus its number as in shells. It is 0 until a signal arrives. */
-  #code = 0;
+  #exitCode = 0;
   #cancel: AbortController | undefined;
   readonly #onSignal = (signal: keyof typeof signals): void => this.#receive(128 + signals[signal]);
 
@@ -23,15 +23,15 @@ export class Interruption {
 
   /** Begins an interruptible step and sets the line to print on a signal. Exits at once if a signal was deferred. */
   enter(line: string): void {
-    this.#line = line;
-    this.#isHeld = false;
-    if (this.#code > 0) this.#end();
+    this.#exitMessage = line;
+    this.#defersSignal = false;
+    if (this.#exitCode > 0) this.#exit();
   }
 
   /** Begins a step during which the first signal is deferred until the next step. A second signal exits at once. */
   hold(line: string): void {
     this.enter(line);
-    this.#isHeld = true;
+    this.#defersSignal = true;
   }
 
   /** Runs a step that undoes its work when a signal cancels it. The command then exits with the step's error, or at a second signal. */
@@ -40,26 +40,26 @@ export class Interruption {
     try {
       await step(this.#cancel.signal);
     } catch (error) {
-      if (this.#code === 0) throw error;
-      this.#line = errorText(error);
+      if (this.#exitCode === 0) throw error;
+      this.#exitMessage = errorText(error);
     } finally {
       this.#cancel = undefined;
     }
-    if (this.#code > 0) this.#end();
+    if (this.#exitCode > 0) this.#exit();
   };
 
   /** Handles a signal. The first one cancels a cancellable step, is deferred during a `hold` step, and otherwise exits. */
   #receive(code: number): void {
-    const isSecond = this.#code > 0;
-    this.#code = code;
+    const isSecond = this.#exitCode > 0;
+    this.#exitCode = code;
     // A terminal that is closed may send its signal twice.
     if (this.#cancel && (!isSecond || code === 128 + signals.SIGHUP)) return this.#cancel.abort();
-    if (isSecond || !this.#isHeld) this.#end();
+    if (isSecond || !this.#defersSignal) this.#exit();
     process.stderr.write('\nStill submitting services. Press Ctrl+C again to abort.\n');
   }
 
-  #end(): never {
-    process.stderr.write(`\n${this.#line}\n`);
-    process.exit(this.#code);
+  #exit(): never {
+    process.stderr.write(`\n${this.#exitMessage}\n`);
+    process.exit(this.#exitCode);
   }
 }

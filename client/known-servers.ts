@@ -79,10 +79,10 @@ export class KnownServers {
   }
 }
 
-let own: KnownServers | undefined;
+let sharedInstance: KnownServers | undefined;
 
 export const knownServers = (): KnownServers =>
-  (own ??= new KnownServers(defaultFile(), (line) => process.stderr.write(`${line}\n`)));
+  (sharedInstance ??= new KnownServers(defaultFile(), (line) => process.stderr.write(`${line}\n`)));
 
 /** Returns the other recorded managers of a server's swarm, which are the candidates for failover. */
 export const otherManagers = (

@@ -24,7 +24,7 @@ export type { Config };
 
 export const defaultConfigFile = '/etc/natswarm/daemon.json';
 
-const rows: readonly Setting[] = Object.values(settings);
+const allSettings: readonly Setting[] = Object.values(settings);
 const nameOf = (setting: Setting): string => setting.flag.split(' ')[0] as string;
 const envOf = (setting: Setting): string =>
   `NATSWARM_${nameOf(setting).replaceAll('-', '_').toUpperCase()}`;
@@ -46,7 +46,7 @@ export function addDaemonOptions(command: Command): Command {
     '--config <FILE>',
     `JSON configuration file, with flag names as keys (default: ${defaultConfigFile} if present)`,
   );
-  for (const setting of rows) {
+  for (const setting of allSettings) {
     const short = setting === settings.hosts ? '-H, ' : '';
     const option = new Option(`${short}--${setting.flag}`, setting.help).env(envOf(setting));
     if (setting.choices !== undefined) option.choices(setting.choices);
@@ -97,11 +97,13 @@ export function readConfig(command: Command): Config {
 
 /** Returns the trace endpoint from OpenTelemetry's variables, or ''. Unsupported values are ignored: they may be for other programs. */
 function collectorIn(env: Readonly<Record<string, string | undefined>>): string {
-  const { OTEL_EXPORTER_OTLP_ENDPOINT: all = '', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: own = '' } =
-    env;
+  const {
+    OTEL_EXPORTER_OTLP_ENDPOINT: all = '',
+    OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: tracesUrl = '',
+  } = env;
   try {
     // The variable for traces already has the whole path, so `collector` only validates it, and throws if it is invalid.
-    return own === '' ? collector(all) : collector(own) && own;
+    return tracesUrl === '' ? collector(all) : collector(tracesUrl) && tracesUrl;
   } catch {
     return '';
   }
@@ -127,7 +129,7 @@ function readFile(file: string | undefined): ReadonlyMap<string, unknown> {
 export function checkConfigText(path: string, text: string): void {
   const file = parseFile(path, () => text);
   const withoutFlags = new Command();
-  for (const row of rows) valueOf(row, withoutFlags, file, path);
+  for (const row of allSettings) valueOf(row, withoutFlags, file, path);
 }
 
 function parseFile(path: string, read: () => string): ReadonlyMap<string, unknown> {
@@ -139,7 +141,7 @@ function parseFile(path: string, read: () => string): ReadonlyMap<string, unknow
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
     throw new Error(`configuration file ${path}: expected one JSON object`);
-  const known = new Set(rows.map(nameOf));
+  const known = new Set(allSettings.map(nameOf));
   for (const key of Object.keys(parsed))
     if (!known.has(key))
       throw new Error(
@@ -185,6 +187,6 @@ function fromFileValue(setting: Setting, value: unknown): unknown {
 
 /** Returns the NATSWARM_* variables that match no setting, which are most likely typos. */
 export function unknownVariables(env: Readonly<Record<string, string | undefined>>): string[] {
-  const known = new Set([...rows.map(envOf), levelVariable]);
+  const known = new Set([...allSettings.map(envOf), levelVariable]);
   return Object.keys(env).filter((name) => name.startsWith('NATSWARM_') && !known.has(name));
 }

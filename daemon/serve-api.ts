@@ -31,10 +31,10 @@ export function nodeApi(swarm: LocalSwarm, config: Config, files: NodeFiles, log
     onCaFailure: (url, error) => log('external_ca_failed', { url, error: String(error) }, 'warn'),
   });
   // The TCP addresses at which the API is served without TLS, and so is open to anyone.
-  const remote = config.tlsDir === '' ? config.hosts.filter(isTcp) : [];
+  const insecureHosts = config.tlsDir === '' ? config.hosts.filter(isTcp) : [];
   return createApi({
     swarm,
-    open: remote.map((url) => url.replace('tcp://', '')),
+    open: insecureHosts.map((url) => url.replace('tcp://', '')),
     engineSocket: config.engineSocket,
     runDir: config.runDir,
     log,

@@ -74,7 +74,7 @@ export function nodeImages(
   // Signals that this node's images or its image port have changed. It does nothing until `watch` is called.
   let announce = (): void => undefined;
   // The last error of listening, so that a repeated one is logged only once.
-  let problem = '';
+  let lastListenError = '';
   const tryListen = async (): Promise<void> => {
     try {
       listener = await listen();
@@ -84,8 +84,8 @@ export function nodeImages(
       announce();
     } catch (error) {
       const todo = 'free the port, or choose another one with --image-port';
-      if (problem !== errorText(error))
-        report('images_not_served', { error: (problem = errorText(error)), todo }, 'warn');
+      if (lastListenError !== errorText(error))
+        report('images_not_served', { error: (lastListenError = errorText(error)), todo }, 'warn');
     }
   };
   const needsPort = (): boolean => listener === undefined && config.imagePort !== 0;
@@ -109,11 +109,11 @@ export function nodeImages(
     engine.close();
     return rm(dir, { recursive: true, force: true });
   };
-  const forgetting = new Rounds(() => cleanup.forgetRemovedTags());
+  const removedTagCleanup = new Rounds(() => cleanup.forgetRemovedTags());
   const watch: NodeImages['watch'] = (onChange, until) => {
     announce = () => {
       onChange();
-      background(forgetting.next(), report, 'image_not_recorded');
+      background(removedTagCleanup.next(), report, 'image_not_recorded');
     };
     return followEvents(engine, { type: ['image'] }, announce, until);
   };

@@ -47,8 +47,8 @@ const appearTimeoutMs = 60_000;
 export class AttachmentController implements Controller {
   readonly #task: Task;
   readonly #addresses: ReadonlySet<string>;
-  readonly #names: ReadonlySet<string>;
-  readonly #locals: readonly string[];
+  readonly #aliases: ReadonlySet<string>;
+  readonly #localNetworkIds: readonly string[];
   readonly #engine: Engine;
   readonly #hooks: ControllerHooks;
 
@@ -56,8 +56,8 @@ export class AttachmentController implements Controller {
     const { addresses = [], pluginAddresses = [], spec } = task;
     this.#task = task;
     this.#addresses = new Set([...addresses, ...pluginAddresses].map(({ address }) => address));
-    this.#names = new Set(spec.Networks?.flatMap(({ Aliases = [] }) => Aliases));
-    this.#locals = localNetworks(task);
+    this.#aliases = new Set(spec.Networks?.flatMap(({ Aliases = [] }) => Aliases));
+    this.#localNetworkIds = localNetworks(task);
     this.#engine = engine;
     this.#hooks = hooks;
   }
@@ -116,15 +116,17 @@ export class AttachmentController implements Controller {
 
   async #endpoints(scope: AbortSignal): Promise<readonly Endpoint[]> {
     const { docker, localNetworks: local } = this.#engine;
-    const [containers, names]: readonly [ContainerInfo[], readonly string[]] = await Promise.all([
-      docker.listContainers({ all: true, abortSignal: scope }),
-      this.#locals.length === 0 ? [] : local.named(this.#locals),
-    ]);
+    const [containers, localNetworkNames]: readonly [ContainerInfo[], readonly string[]] =
+      await Promise.all([
+        docker.listContainers({ all: true, abortSignal: scope }),
+        this.#localNetworkIds.length === 0 ? [] : local.named(this.#localNetworkIds),
+      ]);
     return containers.flatMap(({ Id, Labels, NetworkSettings }) => {
       const isOwn =
-        Labels[attachmentLabel] === this.#task.id || this.#names.has(shortIdOf(Id) ?? '');
+        Labels[attachmentLabel] === this.#task.id || this.#aliases.has(shortIdOf(Id) ?? '');
       return Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([network, { IPAMConfig }]) =>
-        this.#addresses.has(IPAMConfig?.IPv4Address ?? '') || (isOwn && names.includes(network))
+        this.#addresses.has(IPAMConfig?.IPv4Address ?? '') ||
+        (isOwn && localNetworkNames.includes(network))
           ? { id: Id, network }
           : [],
       );

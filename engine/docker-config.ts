@@ -99,9 +99,10 @@ export function withParts(
   const taken = new Set([...own, ...files.flatMap((f) => (f.isDefault ? [] : f.target))]);
   const shown = files.filter(({ isDefault, target }) => !isDefault || !taken.has(target));
   // the engine labels only files in `Binds`, where a colon ends the path
-  const isLabelled = ({ target }: ContainerFile): boolean => confines && !target.includes(':');
+  const needsSelinuxLabel = ({ target }: ContainerFile): boolean =>
+    confines && !target.includes(':');
   const mounts = shown
-    .filter((file) => !isLabelled(file))
+    .filter((file) => !needsSelinuxLabel(file))
     .map(({ source, target, isWritable }) => ({
       Type: 'bind' as const,
       Source: source,
@@ -109,7 +110,7 @@ export function withParts(
       ReadOnly: isWritable !== true,
     }));
   const binds = shown
-    .filter(isLabelled)
+    .filter(needsSelinuxLabel)
     .map(
       ({ source, target, isWritable }) =>
         `${source}:${target}:${isWritable === true ? 'rw,z' : 'ro,Z'}`,

@@ -140,23 +140,25 @@ export class Images {
   #begin(key: string, image: string, auth: string | undefined): PendingPull {
     // `abort` fires when all callers have left. `cancellation` ends the engine call: then too, or when the registry is silent.
     const abort = new AbortController();
-    const silence = new AbortController();
+    const cancellation = new AbortController();
     const registry = registryOf(image);
     const layers = new Map<string, number>();
-    const outcome = this.#attempt(image, auth, abort.signal, silence, layers).then((attempt) => {
-      const { failure } = attempt;
-      const ended = { at: this.#options.clock.now(), failure };
-      if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
-      // `retryable`: the engine was away, or all callers left; neither concerns the registry
-      if (failure?.retryable === true) return ended;
-      setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
-      if (failure !== undefined)
-        this.#options.report('image_not_pulled', { image, error: failure.message });
-      this.#recordResponsiveness(registry, attempt.isSilent === true);
-      return ended;
-    });
+    const outcome = this.#attempt(image, auth, abort.signal, cancellation, layers).then(
+      (attempt) => {
+        const { failure } = attempt;
+        const ended = { at: this.#options.clock.now(), failure };
+        if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
+        // `retryable`: the engine was away, or all callers left; neither concerns the registry
+        if (failure?.retryable === true) return ended;
+        setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
+        if (failure !== undefined)
+          this.#options.report('image_not_pulled', { image, error: failure.message });
+        this.#recordResponsiveness(registry, attempt.isSilent === true);
+        return ended;
+      },
+    );
     const cancelIfPresent = (): void => {
-      this.#ifPresent(image, silence.signal, () => silence.abort());
+      this.#ifPresent(image, cancellation.signal, () => cancellation.abort());
     };
     const pendingPull: PendingPull = {
       registry,
@@ -193,21 +195,21 @@ export class Images {
     image: string,
     auth: string | undefined,
     abandoned: AbortSignal,
-    silence: AbortController,
+    cancellation: AbortController,
     layers: PendingPull['layers'],
   ): Promise<Attempt> {
     const { clock } = this.#options;
-    const giveUp = (): void => silence.abort();
+    const giveUp = (): void => cancellation.abort();
     abandoned.addEventListener('abort', giveUp);
     const record = await this.#options.trackPull?.(image);
     const begunAt = clock.now();
     const timer = clock.setTimeout(
-      () => this.#ifPresent(image, silence.signal, giveUp),
+      () => this.#ifPresent(image, cancellation.signal, giveUp),
       limits.pullResponseMs,
     );
     try {
       const credentials = auth === undefined ? undefined : { base64: auth };
-      const pull = { fromImage: image, abortSignal: silence.signal };
+      const pull = { fromImage: image, abortSignal: cancellation.signal };
       const stream = await this.#docker.createImage(credentials, pull);
       for await (const line of linesOf(stream)) {
         clock.clearTimeout(timer); // the registry has responded: the pull may take any time now
@@ -219,7 +221,7 @@ export class Images {
       await record?.();
       return {};
     } catch (error) {
-      if (silence.signal.aborted && !abandoned.aborted)
+      if (cancellation.signal.aborted && !abandoned.aborted)
         return {
           failure: new EngineError('the registry did not respond in time', false),
           isSilent: true,

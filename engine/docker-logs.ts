@@ -60,7 +60,7 @@ export async function* framesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<L
 
 /** Returns the length of the first batch. An error frame throws only when it comes first, so that the lines before it are delivered. */
 function batchEnd(bytes: Buffer): number {
-// A frame's header has the stream in byte 0 (1 is stdout, 2 is stderr), and the length of the data in bytes 4 to 7.
+  // A frame's header has the stream in byte 0 (1 is stdout, 2 is stderr), and the length of the data in bytes 4 to 7.
   let at = 0;
   while (at + frameHeaderBytes <= bytes.length) {
     const end = at + frameHeaderBytes + bytes.readUInt32BE(at + 4);
@@ -83,16 +83,16 @@ function batchEnd(bytes: Buffer): number {
  * All pieces of a line have the same timestamp.
  */
 function pieceEnd(bytes: Buffer, hasDetails: boolean): number {
-  const line = bytes.indexOf(newline) + 1;
+  const lineEnd = bytes.indexOf(newline) + 1;
   // The engine splits only lines that reach `pieceBytes` (16 KiB).
-  if ((line || bytes.length) < pieceBytes) return line;
+  if ((lineEnd || bytes.length) < pieceBytes) return lineEnd;
   // Each piece has a prefix: the timestamp and, with `--details`, the attributes. The next piece begins where the timestamp repeats.
   const time = bytes.subarray(0, bytes.indexOf(' ') + 1);
   const size = pieceBytes + (hasDetails ? bytes.indexOf(' ', time.length) + 1 : time.length);
-  const next = timeOf(time) ? bytes.subarray(0, line || undefined).indexOf(time, size) : -1;
+  const next = timeOf(time) ? bytes.subarray(0, lineEnd || undefined).indexOf(time, size) : -1;
   // Without a next piece or a newline, the bytes are passed on if they are exactly one piece, or too many to buffer.
   const isWhole = bytes.length === size || bytes.length >= limits.logFrameBytesMax;
-  return next > 0 ? next : line || (isWhole ? bytes.length : 0);
+  return next > 0 ? next : lineEnd || (isWhole ? bytes.length : 0);
 }
 
 /** Wraps a terminal's raw output in frames, one for each line or piece of a line. */

@@ -93,13 +93,15 @@ function networkOf({
 }: NetworkInspectInfo): StandInNetwork {
   const isIpv6 = ({ Subnet = '' }): boolean => Subnet.includes(':');
   const { Subnet = '', Gateway = '' } = IPAM?.Config?.find((one) => !isIpv6(one)) ?? {};
-  const other = IPAM?.Config?.find(isIpv6);
+  const ipv6Config = IPAM?.Config?.find(isIpv6);
   return {
     id: Labels?.[standInLabel] ?? '',
     name: Name,
     subnet: Subnet,
     gateway: Gateway,
-    ...(other && { ipv6: { subnet: other.Subnet ?? '', gateway: other.Gateway ?? '' } }),
+    ...(ipv6Config && {
+      ipv6: { subnet: ipv6Config.Subnet ?? '', gateway: ipv6Config.Gateway ?? '' },
+    }),
     bridge: Options?.[option.bridge] ?? '',
     mtu: Number(Options?.[option.mtu]),
     isInternal: Internal,

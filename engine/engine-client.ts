@@ -56,7 +56,7 @@ const tooLarge = new EngineError("the engine's response is too large", false);
 export class EngineClient {
   readonly socketPath: string;
   readonly docker = dockerOver((call) => this.send(call));
-  readonly #idle: Agent;
+  readonly #keepAliveAgent: Agent;
   readonly #unavailableText: string | undefined;
 
   /** @param unavailableText the error message if the engine cannot be reached; by default, the message contains the cause */
@@ -67,7 +67,7 @@ export class EngineClient {
   ) {
     this.socketPath = socketPath;
     this.#unavailableText = unavailableText;
-    this.#idle = new Agent({
+    this.#keepAliveAgent = new Agent({
       keepAlive: true,
       maxSockets: connectionsMax,
       maxFreeSockets: limits.engineConnectionsMax,
@@ -82,7 +82,7 @@ export class EngineClient {
    */
   open({ method, path, headers = {}, signal, reuse = false }: EngineRequest): ClientRequest {
     const connection = reuse
-      ? { agent: this.#idle, socketPath: this.socketPath }
+      ? { agent: this.#keepAliveAgent, socketPath: this.socketPath }
       : { createConnection: () => this.#connect() };
     return request({
       method,
@@ -210,7 +210,7 @@ export class EngineClient {
   }
 
   close(): void {
-    this.#idle.destroy();
+    this.#keepAliveAgent.destroy();
   }
 
   unavailableError(): EngineError {
@@ -218,8 +218,8 @@ export class EngineClient {
   }
 
   #failure(cause: unknown, signal?: AbortSignal): EngineError {
-    const isOwn = this.#unavailableText === undefined || signal?.aborted === true;
-    return isOwn ? engineError(cause, signal) : this.unavailableError();
+    const showsCause = this.#unavailableText === undefined || signal?.aborted === true;
+    return showsCause ? engineError(cause, signal) : this.unavailableError();
   }
 }
 
@@ -256,12 +256,12 @@ export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker
     const { abortSignal: signal = abortSignal, _query, _body, ...rest } = options;
     // dockerode ends the path with `?` if its options are the query. Otherwise they are the body of a POST.
     // `_query` and `_body` override that (see `asBody`).
-    const [bare = '', hasQuery] = path.split('?');
-    const body = _body ?? (hasQuery === undefined && method === 'POST' ? rest : {});
+    const [pathWithoutQuery = '', queryPart] = path.split('?');
+    const body = _body ?? (queryPart === undefined && method === 'POST' ? rest : {});
     const request = {
       method,
-      path: bare,
-      query: _query ?? (hasQuery === undefined ? {} : rest),
+      path: pathWithoutQuery,
+      query: _query ?? (queryPart === undefined ? {} : rest),
       ...(Object.keys(body).length > 0 && { body }),
       registryAuth: authconfig?.base64,
       isStream,

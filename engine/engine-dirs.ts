@@ -27,8 +27,8 @@ export async function engineDirs(
     return { data, images: data };
   const address = Containerd?.Address ?? system.address;
   // If containerd cannot be queried, the system's containerd is assumed to use its default root, and any other the engine's directory.
-  const usual = address === system.address ? system.root : data;
-  return { data, images: (await snapshotterRoot(address, Driver)) ?? usual };
+  const fallbackRoot = address === system.address ? system.root : data;
+  return { data, images: (await snapshotterRoot(address, Driver)) ?? fallbackRoot };
 }
 
 /**

@@ -57,10 +57,10 @@ export async function taskPlace(socketPath: string, taskId: string): Promise<Tas
   if (place === undefined) throw new Error(`the container of task ${taskId} has no address`);
   const { IPAM } = await get<ApiNetwork>(socketPath, `/networks/${place.NetworkID}`, signal);
   const gateway = IPAM?.Config?.[0]?.Gateway ?? '';
-  const isOwn = Object.values(networkInterfaces())
+  const isGatewayLocal = Object.values(networkInterfaces())
     .flat()
     .some((one) => one?.address === gateway);
-  return { host: place.IPAddress, ...(isOwn && { localAddress: gateway }) };
+  return { host: place.IPAddress, ...(isGatewayLocal && { localAddress: gateway }) };
 }
 const addressLimitMs = 5_000;
 

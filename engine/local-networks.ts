@@ -50,10 +50,11 @@ export class DockerLocalNetworks implements LocalNetworks {
 
   removeUnused(isUsed: (id: string) => boolean): Promise<boolean> {
     return this.#queue.run(async () => {
-      let isAll = await this.#remove(probeName);
+      let areAllRemoved = await this.#remove(probeName);
       for (const network of await this.#list())
-        if (!isUsed(idOf(network))) isAll = (await this.#remove(network.Id)) && isAll;
-      return isAll;
+        if (!isUsed(idOf(network)))
+          areAllRemoved = (await this.#remove(network.Id)) && areAllRemoved;
+      return areAllRemoved;
     });
   }
 
@@ -65,21 +66,21 @@ export class DockerLocalNetworks implements LocalNetworks {
     const { Name, Driver, Internal, Attachable, ConfigFrom } = spec;
     await this.#remove(probeName);
     // the engine's own way (`ConfigFrom`) allows no labels, by which this network is found again
-    const { Labels, ...own } =
+    const { Labels, ...settings } =
       ConfigFrom === undefined
         ? { ...spec, EnableIPv6: spec.EnableIPv6 === true }
         : await this.#configuration(ConfigFrom);
     // A configuration network (`--config-from`) that shows no subnets may still have some: see `#probeSubnets`.
-    const isUnreported = ConfigFrom !== undefined && (own.IPAM?.Config ?? []).length === 0;
-    const Config = isUnreported ? await this.#probeSubnets(spec) : own.IPAM?.Config;
+    const isUnreported = ConfigFrom !== undefined && (settings.IPAM?.Config ?? []).length === 0;
+    const Config = isUnreported ? await this.#probeSubnets(spec) : settings.IPAM?.Config;
     await this.#create(Name, {
       Name,
       Driver,
-      Internal: Internal || own.Internal,
+      Internal: Internal || settings.Internal,
       Attachable,
-      EnableIPv6: own.EnableIPv6,
-      IPAM: { ...own.IPAM, Config, Driver: own.IPAM?.Driver || 'default' },
-      Options: own.Options,
+      EnableIPv6: settings.EnableIPv6,
+      IPAM: { ...settings.IPAM, Config, Driver: settings.IPAM?.Driver || 'default' },
+      Options: settings.Options,
       Labels: { ...Labels, [standInLabel]: id, [localLabel]: '' },
     });
     return Name;

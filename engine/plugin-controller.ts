@@ -123,7 +123,7 @@ export class PluginController implements Controller {
     const plugin = isUsed ? await this.#plugins.inspect(this.#name, scope) : undefined;
     if (plugin === undefined) return { kind: 'absent' };
     const run = runOf(plugin);
-    return plugin.Enabled === this.#isWanted()
+    return plugin.Enabled === this.#shouldBeEnabled()
       ? { kind: 'running', run }
       : { kind: 'created', container: run.container };
   }
@@ -132,10 +132,10 @@ export class PluginController implements Controller {
     return this.#plugins.inOrder(this.#name, scope, async () => {
       const { id: taskId, nodeId, serviceId } = this.#task;
       const found = await this.#plugins.inspect(this.#name, scope);
-      const isOwn = this.#plugins
+      const isInstalledByService = this.#plugins
         .uses()
         .some((use) => use.name === this.#name && use.serviceId === serviceId);
-      if (found !== undefined && !isOwn)
+      if (found !== undefined && !isInstalledByService)
         throw new EngineError(`plugin already exists: ${this.#name}`, false);
       // The use is recorded first, or a crash would leave a plugin that counts as a user's.
       this.#plugins.add({ taskId, nodeId, serviceId, name: this.#name });
@@ -151,7 +151,7 @@ export class PluginController implements Controller {
   start(scope: AbortSignal): Promise<ContainerRun> {
     return this.#plugins.inOrder(this.#name, scope, async () => {
       const plugin = await this.#mustInspect(scope);
-      if (plugin.Enabled !== this.#isWanted())
+      if (plugin.Enabled !== this.#shouldBeEnabled())
         await (plugin.Enabled
           ? this.#post('disable', {}, scope)
           : this.#post('enable', { timeout: String(enableTimeoutSeconds) }, scope));
@@ -167,7 +167,7 @@ export class PluginController implements Controller {
   async wait(scope: AbortSignal): Promise<ContainerExit> {
     for (;;) {
       const { Enabled } = await this.#mustInspect(scope);
-      if (Enabled !== this.#isWanted())
+      if (Enabled !== this.#shouldBeEnabled())
         throw new EngineError(`plugin ${Enabled ? 'enabled' : 'disabled'}`, false);
       await pause(this.#plugins.clock, pollMs, scope);
       if (scope.aborted) throw abortedError();
@@ -182,7 +182,7 @@ export class PluginController implements Controller {
     return this.#plugins.release(this.#task.id, scope);
   }
 
-  #isWanted(): boolean {
+  #shouldBeEnabled(): boolean {
     return this.#spec.disabled !== true;
   }
 

@@ -75,7 +75,7 @@ async function lostDirectory(docker: Docker, name: string): Promise<EngineVolume
 }
 
 /** Reports whether a tracked directory was removed, or replaced by an empty one, since a task last started on it. */
-const isReplaced = (docker: Docker, name: string): Promise<boolean> =>
+const wasEmptiedSinceStart = (docker: Docker, name: string): Promise<boolean> =>
   directoryAt({ docker }, name)
     .then(isReplacedSinceStart)
     .catch(() => false);
@@ -109,16 +109,16 @@ export async function checkTaskVolumes(
   await requireUnmarked({ docker }, task);
   const warnings: string[] = [];
   // The data IDs of the required volumes, by name. `confirm` compares them again after the container is created.
-  const identities = new Map<string, string>();
+  const dataIds = new Map<string, string>();
   for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
-    const lost = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
+    const lostDir = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
     const volume = isDirectory(name) ? undefined : await findVolume({ docker }, name);
     const isThere = isDirectory(name)
-      ? !lost
+      ? !lostDir
       : volume && !(await isEmptyReplacement(volume, dataId));
     if (!isThere && isRequired) throw missingVolumeError(name);
     const isReplacement = await writesToReplacement(docker, name, task, mounts);
-    if (!isThere || (isDirectory(name) && (await isReplaced(docker, name))))
+    if (!isThere || (isDirectory(name) && (await wasEmptiedSinceStart(docker, name))))
       warnings.push(
         `volume ${volumeDisplayName(name)} was removed from its node, and has started empty`,
       );
@@ -127,10 +127,10 @@ export async function checkTaskVolumes(
         `${volumeDisplayName(name)} was replaced on its node, and may lack earlier data`,
       );
     // The loss has been reported, so whatever is at the path from now on counts as new data.
-    if (lost) await forgetData(lost);
+    if (lostDir) await forgetData(lostDir);
     const isLocal = isRequired && volume?.Driver === 'local';
     const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
-    if (identity !== undefined) identities.set(name, identity);
+    if (identity !== undefined) dataIds.set(name, identity);
   }
   // Warn about driver options that the engine will ignore because the local volume already exists.
   for (const { Source, VolumeOptions } of mounts) {
@@ -141,7 +141,7 @@ export async function checkTaskVolumes(
       warnings.push(`volume ${Source} already exists with other options, which still apply`);
   }
   const confirm = async (discard: () => Promise<void>): Promise<void> => {
-    for (const [name, identity] of identities) {
+    for (const [name, identity] of dataIds) {
       const volume = await findVolume({ docker }, name);
       if (volume !== undefined && (await readNote(volume, 'id')) === identity) continue;
       await discard();

@@ -18,11 +18,11 @@ import { asBody } from './engine-client.ts';
 const inheritedLabel = 'natswarm.inherited';
 
 /** Reports whether a name has the form that the engine gives to anonymous volumes: 64 hex digits. */
-const isEngineName = (name = ''): boolean => /^[0-9a-f]{64}$/.test(name);
+const isAnonymousVolumeName = (name = ''): boolean => /^[0-9a-f]{64}$/.test(name);
 
 type DriverConfig = NonNullable<Mount['VolumeOptions']>['DriverConfig'];
 
-const isPlain = ({ Name, Options }: DriverConfig = {}): boolean =>
+const isLocalWithoutOptions = ({ Name, Options }: DriverConfig = {}): boolean =>
   (Name || 'local') === 'local' && Object.keys(Options ?? {}).length === 0;
 
 export const cleanTarget = (path = ''): string => posix.resolve('/', path);
@@ -36,7 +36,8 @@ export async function previousVolumes(
   const listed = (await docker.listContainers({ all: true, filters: { label } })).filter(
     ({ Labels }) => Labels['com.docker.swarm.task.name']?.startsWith(`${taskName(task)}.`),
   );
-  if (!listed.some(({ Mounts }) => Mounts.some(({ Name }) => isEngineName(Name)))) return new Map();
+  if (!listed.some(({ Mounts }) => Mounts.some(({ Name }) => isAnonymousVolumeName(Name))))
+    return new Map();
   const inspected = listed.map(({ Id }) => docker.getContainer(Id).inspect().catch(ifAbsent));
   const containers = (await Promise.all(inspected)).filter((one) => one !== undefined);
   // a container that was never started sorts first
@@ -47,20 +48,22 @@ export async function previousVolumes(
         compareText(a.Created, b.Created),
     )
     .at(-1);
-  return previous ? engineNamedVolumes(previous) : new Map();
+  return previous ? anonymousVolumesOf(previous) : new Map();
 }
 
 const givenMounts = ({ HostConfig }: ContainerInspectInfo): readonly Mount[] =>
   (HostConfig?.Mounts ?? []) as readonly Mount[];
 
 /** Returns the names of a container's anonymous volumes by path. A volume that the user has mounted by its name does not count. */
-function engineNamedVolumes(container: ContainerInspectInfo): ReadonlyMap<string, string> {
+function anonymousVolumesOf(container: ContainerInspectInfo): ReadonlyMap<string, string> {
   const namedByUser = givenMounts(container)
     .filter(({ VolumeOptions }) => VolumeOptions?.Labels?.[inheritedLabel] === undefined)
     .map(({ Source }) => Source);
   return new Map(
     (container.Mounts ?? []).flatMap(({ Name = '', Destination }) =>
-      isEngineName(Name) && !namedByUser.includes(Name) ? [[cleanTarget(Destination), Name]] : [],
+      isAnonymousVolumeName(Name) && !namedByUser.includes(Name)
+        ? [[cleanTarget(Destination), Name]]
+        : [],
     ),
   );
 }
@@ -69,9 +72,9 @@ function engineNamedVolumes(container: ContainerInspectInfo): ReadonlyMap<string
 export function unnamedDataPaths(container: ContainerInspectInfo, task: Task): readonly string[] {
   if (!keepsData(task)) return [];
   const withDriver = givenMounts(container)
-    .filter(({ VolumeOptions }) => !isPlain(VolumeOptions?.DriverConfig))
+    .filter(({ VolumeOptions }) => !isLocalWithoutOptions(VolumeOptions?.DriverConfig))
     .map(({ Target }) => cleanTarget(Target));
-  return [...engineNamedVolumes(container).keys()].filter(
+  return [...anonymousVolumesOf(container).keys()].filter(
     (path) =>
       dataKindOf(path) &&
       !withDriver.includes(path) &&
@@ -88,12 +91,15 @@ export async function handOver(
   container: ContainerInspectInfo,
   task: Task,
 ): Promise<void> {
-  const [own, last] = [engineNamedVolumes(container), await previousVolumes(docker, task)];
+  const [containerVolumes, latestSlotVolumes] = [
+    anonymousVolumesOf(container),
+    await previousVolumes(docker, task),
+  ];
   for (const Target of unnamedDataPaths(container, task)) {
-    const from = last.get(Target);
+    const from = latestSlotVolumes.get(Target);
     const given = givenMounts(container).find((mount) => cleanTarget(mount.Target) === Target);
     const Source = anonymousVolumeName(task, Target);
-    if (from !== undefined && from === own.get(Target))
+    if (from !== undefined && from === containerVolumes.get(Target))
       await takeOver(docker, from, { ...given, Type: 'volume', Source, Target });
   }
 }
@@ -105,17 +111,21 @@ export async function handOver(
 export async function takeOver(docker: Docker, from: string, mount: Mount): Promise<Mount> {
   const { Labels, DriverConfig } = mount.VolumeOptions ?? {};
   // The fallback if the data cannot be moved: the task mounts the old volume itself.
-  const inPlace: Mount = {
+  const oldVolumeMount: Mount = {
     ...mount,
     Source: from,
     VolumeOptions: { ...mount.VolumeOptions, Labels: { ...Labels, [inheritedLabel]: 'true' } },
   };
   const old = await docker.getVolume(from).inspect();
-  if (old.Driver !== 'local') return inPlace;
+  if (old.Driver !== 'local') return oldVolumeMount;
   // options name a device or a share, which has the data under any volume name
-  if (!isPlain({ Options: old.Options ?? {} }) || !isPlain(DriverConfig)) return mount;
+  if (
+    !isLocalWithoutOptions({ Options: old.Options ?? {} }) ||
+    !isLocalWithoutOptions(DriverConfig)
+  )
+    return mount;
   // The daemon cannot see the engine's volume directory.
-  if (!existsSync(dirname(old.Mountpoint))) return inPlace;
+  if (!existsSync(dirname(old.Mountpoint))) return oldVolumeMount;
   const name = mount.Source ?? '';
   await docker.createVolume(asBody<VolumeCreateOptions>({ Name: name, Labels }));
   const { Mountpoint } = await docker.getVolume(name).inspect();
@@ -125,7 +135,7 @@ export async function takeOver(docker: Docker, from: string, mount: Mount): Prom
     const { code } = error as NodeJS.ErrnoException;
     const wasMoved = code === 'ENOENT';
     const hasData = code === 'ENOTEMPTY' || code === 'EEXIST';
-    if (!wasMoved && !hasData) return inPlace;
+    if (!wasMoved && !hasData) return oldVolumeMount;
   }
   return mount;
 }

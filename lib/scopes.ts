@@ -18,20 +18,20 @@ function innerOf(scope: AbortSignal): Set<() => void> {
 
 /** Returns a scope that aborts with the first of `scopes`, and a function that detaches it from them. */
 function link(scopes: readonly AbortSignal[]): readonly [scope: AbortSignal, unlink: () => void] {
-  const over = (): AbortSignal | undefined => scopes.find((scope) => scope.aborted);
-  const ended = over();
+  const firstAborted = (): AbortSignal | undefined => scopes.find((scope) => scope.aborted);
+  const ended = firstAborted();
   if (ended !== undefined) return [ended, () => undefined];
-  const own = new AbortController();
+  const combined = new AbortController();
   const sets = scopes.map(innerOf);
   const unlink = (): void => {
     for (const set of sets) set.delete(abort);
   };
   const abort = (): void => {
     unlink();
-    own.abort(over()?.reason);
+    combined.abort(firstAborted()?.reason);
   };
   for (const set of sets) set.add(abort);
-  return [own.signal, unlink];
+  return [combined.signal, unlink];
 }
 
 /** Returns a scope that aborts with the first of these, and with its reason. They reference it until then, so one must abort soon. */

@@ -12,7 +12,7 @@ export interface ThrottleOptions {
   readonly kindsMax: number;
 }
 
-interface Kind {
+interface Bucket {
   /** The tokens in the bucket: how many events may pass now. */
   left: number;
   /** When the bucket was last refilled, ms. */
@@ -24,7 +24,7 @@ interface Kind {
 /** A token bucket for each kind of event, so that unauthenticated clients cannot fill a disk with logs. `nowMs` must not go back. */
 export class Throttle {
   readonly #options: ThrottleOptions;
-  readonly #kinds = new Map<string, Kind>();
+  readonly #kinds = new Map<string, Bucket>();
 
   constructor(options: ThrottleOptions) {
     this.#options = options;
@@ -46,7 +46,7 @@ export class Throttle {
     return held;
   }
 
-  #kind(name: string, nowMs: number): Kind {
+  #kind(name: string, nowMs: number): Bucket {
     const { burst, kindsMax } = this.#options;
     const key = this.#kinds.has(name) || this.#kinds.size < kindsMax ? name : '';
     const known = this.#kinds.get(key) ?? { left: burst, at: nowMs, held: 0 };
@@ -142,9 +142,13 @@ export function boundedReport(report: Report, series: Series, now: () => number)
     return isWarning ? warnings.pass(event, now()) : 0;
   };
   return (event, fields, level = 'info') => {
-    const left = suppressed(event, fields, level === 'warn');
-    if (left === undefined) return;
-    report(event, left === 0 ? fields : { ...fields, suppressed: left }, level);
+    const suppressedCount = suppressed(event, fields, level === 'warn');
+    if (suppressedCount === undefined) return;
+    report(
+      event,
+      suppressedCount === 0 ? fields : { ...fields, suppressed: suppressedCount },
+      level,
+    );
   };
 }
 

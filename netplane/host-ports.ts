@@ -117,10 +117,10 @@ export class HostPorts {
     if (address === heldDns.address) return false;
     if (address === '*' || address === '0.0.0.0') return true;
     // `bind` is '' for all addresses, or else an address or the name of an interface.
-    const isThere = bind === '' || bind === address || bind === machine.uplink(address);
+    const coversAddress = bind === '' || bind === address || bind === machine.uplink(address);
     if (isIPv4(address))
-      return isThere && ![...presences.values()].some(({ dns }) => dns === address);
+      return coversAddress && ![...presences.values()].some(({ dns }) => dns === address);
     const hasIpv6 = this.#ingress?.network?.overlay.ipv6 !== undefined && !isIPv4(bind);
-    return hasIpv6 && (address === '::' || (isThere && address !== '::1'));
+    return hasIpv6 && (address === '::' || (coversAddress && address !== '::1'));
   }
 }

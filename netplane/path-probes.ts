@@ -67,8 +67,8 @@ export class PathProbes {
   async #round(tables: readonly Table[]): Promise<void> {
     const { self, encryption, problems } = this.#options;
     const paths = tables.flatMap((table) => pathsIn(table, self));
-    const { own, ...places } = this.#placesIn(paths.length > 0 ? tables : []);
-    this.#peers = new Set([own, ...paths.map(({ address }) => address)]);
+    const { own: selfAddress, ...places } = this.#placesIn(paths.length > 0 ? tables : []);
+    this.#peers = new Set([selfAddress, ...paths.map(({ address }) => address)]);
     const plain = await this.#echoAt('plain', places.plain);
     const tunnel = await this.#echoAt('tunnel', places.tunnel);
     const probes = this.#history.next(paths).map(async (path) => {
@@ -81,7 +81,7 @@ export class PathProbes {
     const results = await Promise.all(probes);
     // silence proves nothing while this node does not even reach itself
     const reachesItself =
-      results.some(({ isMissed }) => isMissed) && (await plain?.probe(own)) === 'responded';
+      results.some(({ isMissed }) => isMissed) && (await plain?.probe(selfAddress)) === 'responded';
     for (const { path, isMissed } of results) this.#history.note(path, reachesItself && isMissed);
     if (results.some(({ isBlocked }) => isBlocked))
       problems.fail('tunnel output', `It ${blockedOutput.what}. ${blockedOutput.remedy}`);

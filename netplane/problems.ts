@@ -49,7 +49,7 @@ export const todoFor = (reason: string): string | undefined =>
   advice.find(([pattern]) => pattern.test(reason))?.[1];
 
 /** The parts whose problems a check of the networks cannot repair, so they do not make checks more frequent. */
-const lasting = new Set([
+const unrepairableParts = new Set([
   'clients',
   'connections',
   'encryption key',
@@ -73,7 +73,7 @@ export class Problems {
   }
 
   get needsCheck(): boolean {
-    return [...this.#reported.keys()].some((of) => !lasting.has(of));
+    return [...this.#reported.keys()].some((of) => !unrepairableParts.has(of));
   }
 
   /** Returns the oldest failure, if it has lasted long enough to need an operator. */

@@ -38,7 +38,7 @@ export class Traffic {
   /** The subnets whose peers could not be updated. */
   readonly #withWrongPeers = new Set<Presence>();
   /** Whether the kernel has nftables for bridges, and conntrack zones. Each is undefined until it has been probed. */
-  #rulesFrames: boolean | undefined;
+  #hasBridgeRules: boolean | undefined;
   #hasZones: boolean | undefined;
   /**
    * Whether the last search found stray DNS flows, which bypass the redirect to the DNS sockets that systemd holds. Their late responses
@@ -238,7 +238,7 @@ export class Traffic {
     );
     const { bridges, vxlans, tunnel } = names;
     const underlay = this.#underlay();
-    const rulesFrames = (this.#rulesFrames ??= await this.#canRuleFrames());
+    const rulesFrames = (this.#hasBridgeRules ??= await this.#supportsBridgeRules());
     return {
       bridges,
       vxlans,
@@ -291,7 +291,7 @@ export class Traffic {
     );
   }
 
-  async #canRuleFrames(): Promise<boolean> {
+  async #supportsBridgeRules(): Promise<boolean> {
     const { machine, problems } = this.#options;
     try {
       await machine.nft('add table bridge natswarm');

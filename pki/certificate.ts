@@ -235,18 +235,18 @@ function extension(type: string, critical: boolean, value: Asn1): Asn1 {
   return seq(oid(type), ...(critical ? [booleanTrue()] : []), octets(encode(value)));
 }
 
-function keyIdExtensions(own: Buffer, issuers: Buffer | undefined): readonly Asn1[] {
-  const subject = extension(oids.subjectKeyId, false, octets(own));
-  if (issuers === undefined) return [subject];
-  return [subject, extension(oids.authorityKeyId, false, seq(contextPrimitive(0, issuers)))];
+function keyIdExtensions(subjectKeyId: Buffer, issuerKeyId: Buffer | undefined): readonly Asn1[] {
+  const subject = extension(oids.subjectKeyId, false, octets(subjectKeyId));
+  if (issuerKeyId === undefined) return [subject];
+  return [subject, extension(oids.authorityKeyId, false, seq(contextPrimitive(0, issuerKeyId)))];
 }
 
-function caExtensions(own: Buffer, issuers: Buffer | undefined): readonly Asn1[] {
+function caExtensions(subjectKeyId: Buffer, issuerKeyId: Buffer | undefined): readonly Asn1[] {
   return [
     // keyCertSign and cRLSign: bits 5 and 6, the last bit of the byte unused.
     extension(oids.keyUsage, true, bits(Uint8Array.of(0x06), 1)),
     extension(oids.basicConstraints, true, seq(booleanTrue())),
-    ...keyIdExtensions(own, issuers),
+    ...keyIdExtensions(subjectKeyId, issuerKeyId),
   ];
 }
 
@@ -260,7 +260,7 @@ function hostName(name: string): Asn1 {
 
 function leafExtensions(
   issuer: SigningCa,
-  own: Buffer,
+  subjectKeyId: Buffer,
   uses: readonly string[],
   names: readonly Asn1[],
 ): readonly Asn1[] {
@@ -269,7 +269,7 @@ function leafExtensions(
     extension(oids.keyUsage, true, bits(Uint8Array.of(0xa0), 5)),
     extension(oids.extendedKeyUsage, false, seq(...uses.map(oid))),
     extension(oids.basicConstraints, true, seq()),
-    ...keyIdExtensions(own, issuer.certificate.subjectKeyId),
+    ...keyIdExtensions(subjectKeyId, issuer.certificate.subjectKeyId),
     ...(names.length === 0 ? [] : [extension(oids.subjectAltName, false, seq(...names))]),
   ];
 }

@@ -45,7 +45,7 @@ export function parseUnlockKey(text: string): UnlockKeyResult {
 export function wrap(secret: Uint8Array, kek: Uint8Array, purpose: string): Buffer {
   const nonce = randomBytes(nonceBytes);
   const cipher = createCipheriv(cipherName, requireKey(kek), nonce, { authTagLength: tagBytes });
-  cipher.setAAD(associated(purpose));
+  cipher.setAAD(associatedData(purpose));
   const sealed = Buffer.concat([cipher.update(secret), cipher.final()]);
   return Buffer.concat([Uint8Array.of(wrapVersion), nonce, sealed, cipher.getAuthTag()]);
 }
@@ -62,7 +62,7 @@ export function unwrap(wrapped: Uint8Array, kek: Uint8Array, purpose: string): B
   const decipher = createDecipheriv(cipherName, requireKey(kek), nonce, {
     authTagLength: tagBytes,
   });
-  decipher.setAAD(associated(purpose));
+  decipher.setAAD(associatedData(purpose));
   decipher.setAuthTag(bytes.subarray(-tagBytes));
   const opened = decipher.update(bytes.subarray(1 + nonceBytes, -tagBytes));
   try {
@@ -91,7 +91,7 @@ export function openKeyPem(pem: string, secret: string): string {
   }
 }
 
-function associated(purpose: string): Buffer {
+function associatedData(purpose: string): Buffer {
   return Buffer.from(`natswarm wrap ${wrapVersion} ${purpose}`, 'utf8');
 }
 

@@ -7,7 +7,7 @@ import { privateKeyFromPem, privateKeyToPem, signatureScheme } from './keys.ts';
 import { hasOnlyCertificates } from './pem.ts';
 
 /** The accepted signature algorithms of a root, by their OID in hex. `otherNames` names rejected ones for the error text. */
-const accepted: ReadonlySet<string> = new Set([
+const acceptedAlgorithms: ReadonlySet<string> = new Set([
   '2a864886f70d01010b',
   '2a864886f70d01010c',
   '2a864886f70d01010d',
@@ -59,7 +59,7 @@ export function readUserRoot(certPem: string, keyPem: string, nowMs: number): Ro
 function rootProblem(root: Certificate, nowMs: number): string | undefined {
   const algorithm = algorithmOf(root);
   // Go prints an unknown algorithm as its enum value, "0".
-  if (!accepted.has(algorithm))
+  if (!acceptedAlgorithms.has(algorithm))
     return `unsupported signature algorithm: ${otherNames.get(algorithm) ?? '0'}`;
   if (nowMs < root.notBeforeMs || nowMs > root.notAfterMs)
     return `${invalidRoot}: x509: certificate has expired or is not yet valid: ${whenText(root, nowMs)}`;

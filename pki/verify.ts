@@ -51,10 +51,10 @@ export function cachedRoots(pem: () => string): () => TrustedRoots {
   let text = pem();
   let roots = trustRoots(text);
   return () => {
-    const now = pem();
-    if (now !== text) {
-      text = now;
-      roots = trustRoots(now);
+    const currentText = pem();
+    if (currentText !== text) {
+      text = currentText;
+      roots = trustRoots(currentText);
     }
     return roots;
   };

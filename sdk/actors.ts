@@ -74,7 +74,7 @@ export class OwnActors {
   readonly #options = new Map<string, Run>();
   readonly #standbys = new Map<string, Standby>();
   /** The actors whose persisted state is being fetched. */
-  readonly #beginning = new Set<string>();
+  readonly #loadingState = new Set<string>();
   readonly #registry = new ObservedRegistry((name, actor) => this.#publishState(name, actor));
   readonly #supervisor: Supervisor;
 
@@ -127,18 +127,18 @@ export class OwnActors {
         'InvalidArgument',
         `invalid name "${name}": use letters, digits, "_" and "-"`,
       );
-    if (this.#supervisor.has(name) || this.#beginning.has(name) || this.#standbys.has(name))
+    if (this.#supervisor.has(name) || this.#loadingState.has(name) || this.#standbys.has(name))
       throw new SwarmError('AlreadyExists', `an actor "${name}" runs`);
     const run = options as RunOptions<AnyActorLogic>;
     if (options.standby) return this.#standBy(name, logic, run);
-    this.#beginning.add(name);
+    this.#loadingState.add(name);
     try {
       // An earlier actor of this name may have ended by itself. Its final state must be saved before the state is loaded again.
       await this.#options.get(name)?.kept?.end();
       const kept = run.keep && (await PersistedState.load(this.#link, name, run.onFailure));
       this.#start(name, logic, { ...run, kept });
     } finally {
-      this.#beginning.delete(name);
+      this.#loadingState.delete(name);
     }
   }
 
@@ -202,13 +202,13 @@ export class OwnActors {
       const { signal, isHeld } = tenure;
       // The fence stops this copy from saving state once another copy may have taken over.
       const fence = { holder: lease.holder, signal };
-      const isDue = (): boolean => isHeld() && !scope.aborted;
+      const shouldRun = (): boolean => isHeld() && !scope.aborted;
       const kept = await this.#link.withLeader(async () =>
-        run.keep && isDue()
+        run.keep && shouldRun()
           ? PersistedState.load(this.#link, name, run.onFailure, fence)
           : undefined,
       );
-      if (!isDue()) continue;
+      if (!shouldRun()) continue;
       this.#start(name, logic, { ...run, kept });
       decided();
       await inScope([scope, signal], aborted);

@@ -42,15 +42,15 @@ async function connectOrDiagnose(
   const options = connectionOptions(credentials.id);
   const connecting = openConnection(options, new Dialer(credentials), scope);
   const slow = pause(systemClock, slowMs, scope);
-  const early = await Promise.race([connecting, slow]).catch(() => undefined);
-  if (early !== undefined) return early;
+  const quickConnection = await Promise.race([connecting, slow]).catch(() => undefined);
+  if (quickConnection !== undefined) return quickConnection;
   // Only refused credentials end the wait early. After any other diagnosis, the pending attempt may still succeed.
   const diagnosis = credentials.diagnose(0, scope);
-  const refused = diagnosis.then((error) => {
+  const connectionUnlessRefused = diagnosis.then((error) => {
     if (error?.code !== 'Unauthenticated') return connecting;
     throw error;
   });
-  return Promise.race([connecting, refused]).catch(async (error: unknown) => {
+  return Promise.race([connecting, connectionUnlessRefused]).catch(async (error: unknown) => {
     connecting.then((late) => late.close()).catch(() => undefined);
     // a manager may accept the probe a moment after it has turned this connection away
     const text = `the connection to the bus failed (${errorText(error)}); try again`;

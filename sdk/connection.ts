@@ -27,7 +27,7 @@ export interface ConnectionPorts {
   readonly diagnose?: (downMs: number, signal: AbortSignal) => Promise<SwarmError | undefined>;
 }
 
-const diagnoses = { firstMs: 1_000, maxMs: 10_000, factor: 1.5 } as const;
+const diagnosisBackoff = { firstMs: 1_000, maxMs: 10_000, factor: 1.5 } as const;
 /** How long an outage lasts before it causes a warning, ms. An election or a restart takes less. */
 const quietMs = 10_000;
 
@@ -98,7 +98,7 @@ export class ConnectionMonitor implements Connection {
     const since = clock.now();
     let [wasRefused, hasWarned] = [false, false];
     for (let round = 1; ; round++) {
-      await pause(clock, backoffMs(diagnoses, round), outage);
+      await pause(clock, backoffMs(diagnosisBackoff, round), outage);
       const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since, outage);
       if (outage.aborted) return;
       const isRefused = error?.code === 'Unauthenticated';

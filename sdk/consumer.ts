@@ -115,8 +115,8 @@ export class Consumer {
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
         // The consumer has caught up, but events keep trickling in. The pause lets them accumulate into larger pages.
-        const isSteady = !isMore && events.length > 0 && !this.#pages.take(1, clock.now());
-        if (isSteady) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
+        const shouldGather = !isMore && events.length > 0 && !this.#pages.take(1, clock.now());
+        if (shouldGather) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
       } catch (error) {
         const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
         if (!isDeposed && !signal.aborted) throw error;
@@ -132,11 +132,11 @@ export class Consumer {
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
     const { clock } = this.#link;
     let since = clock.now();
-    const areSingle = this.#acks.spend(events.length, since);
+    const acksEachEvent = this.#acks.spend(events.length, since);
     for (const event of events) {
       if (!(await this.#handle(changeEventOf(event), tenure))) return;
       this.#unacknowledged = event.id;
-      if (!areSingle && clock.now() - since < combinedMs) continue;
+      if (!acksEachEvent && clock.now() - since < combinedMs) continue;
       await this.#acknowledge(tenure.signal);
       since = clock.now();
     }

@@ -60,8 +60,8 @@ export class Credentials implements ClientCertificate {
    * reach a manager through them.
    */
   servers(): string[] {
-    const own = this.#listed.filter((server) => !this.#everReported.has(server));
-    return [...own, ...this.#reported];
+    const userListed = this.#listed.filter((server) => !this.#everReported.has(server));
+    return [...userListed, ...this.#reported];
   }
 
   /** Adopts the managers' current addresses, and saves them for the program's next start. */

@@ -60,9 +60,9 @@ export async function* followObject<R extends Reading<unknown>>(
   const listen = ({ topic, index: after }: R): (() => void) =>
     listenTo(swarm, awaitsLeader, { topic, after, onChange, onEnd });
   if (signal?.aborted) return;
-  let leave = listen(last);
+  let stopListening = listen(last);
   const stop = (): void => {
-    leave();
+    stopListening();
     onEnd();
   };
   signal?.addEventListener('abort', stop);
@@ -82,19 +82,19 @@ export async function* followObject<R extends Reading<unknown>>(
       if (end) return;
       const isPoll = !isChanged;
       isChanged = false;
-      const before: R = last;
+      const previous: R = last;
       last = await read();
       if (last === undefined) return;
       // The name may refer to another object by now, such as a new node with the same hostname, which has other events.
-      if (last.topic !== before.topic && !end) {
-        leave();
-        leave = listen(last);
+      if (last.topic !== previous.topic && !end) {
+        stopListening();
+        stopListening = listen(last);
       }
       // A read after an event is always yielded, and a poll only if it has found a difference.
-      if (!isPoll || !sameData(before.view, last.view)) yield last;
+      if (!isPoll || !sameData(previous.view, last.view)) yield last;
     }
   } finally {
     signal?.removeEventListener('abort', stop);
-    leave();
+    stopListening();
   }
 }

@@ -30,16 +30,18 @@ export async function followPush(
   const ended = new Map<string, NodePush>();
   // A pin names the exact build that is being pushed. Sending it back keeps the push on that build, even if the tag is rebuilt.
   const pins = new Map<string, NonNullable<NodePush['Pin']>>();
-  let left = nodes;
+  let pendingNodes = nodes;
   let healthyAt = systemClock.now();
   const push = async () => {
     const mayRetry = systemClock.now() - healthyAt < outageMs;
-    const states = await call('image.push', { image, nodes: left, pins: [...pins.values()] }).catch(
-      (error: unknown) => {
-        // Only a push that has begun waits through an outage, and only for `outageMs`.
-        if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
-      },
-    );
+    const states = await call('image.push', {
+      image,
+      nodes: pendingNodes,
+      pins: [...pins.values()],
+    }).catch((error: unknown) => {
+      // Only a push that has begun waits through an outage, and only for `outageMs`.
+      if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
+    });
     return { states, mayRetry };
   };
   for await (const { states, mayRetry } of poll(push, pollIntervalMs, signal)) {
@@ -52,8 +54,8 @@ export async function followPush(
       if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
         ended.set(state.NodeID, state);
     }
-    left = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
-    if (left.length === 0) break;
+    pendingNodes = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
+    if (pendingNodes.length === 0) break;
   }
   return [...ended.values()];
 }

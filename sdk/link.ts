@@ -100,7 +100,7 @@ export class ClientLink {
   >();
   readonly #reconnectListeners = new Set<() => void>();
   /** The requests that are waiting for a reply. */
-  readonly #open = new Set<PendingRequest>();
+  readonly #pendingRequests = new Set<PendingRequest>();
   readonly #inFlight = new Queue(inFlightMax);
 
   /**
@@ -125,7 +125,7 @@ export class ClientLink {
       // messages that were sent without a connection are lost as well
       if (type === 'disconnect' || type === 'reconnect')
         this.#failAll(new Error('the connection was lost'));
-      if (type === 'error') this.#refuse(status.error);
+      if (type === 'error') this.#failForbiddenRequests(status.error);
       if (type === 'disconnect') this.monitor.lost();
       if (type !== 'reconnect') continue;
       this.monitor.settle({ status: 'connected' });
@@ -137,13 +137,13 @@ export class ClientLink {
   }
 
   #failAll(error: Error): void {
-    for (const { fail } of this.#open) fail(error);
+    for (const { fail } of this.#pendingRequests) fail(error);
   }
 
   /** Fails the requests that a permission error refers to. The library cannot match them, because the server changes their subject. */
-  #refuse(error: Error): void {
+  #failForbiddenRequests(error: Error): void {
     if (!(error instanceof errors.PermissionViolationError)) return;
-    for (const { subject, fail } of this.#open)
+    for (const { subject, fail } of this.#pendingRequests)
       if (subject.replace(actorPrefix, forwardedPrefix) === error.subject) fail(error);
   }
 
@@ -187,14 +187,14 @@ export class ClientLink {
     const failed = new Promise<never>((_, fail) => {
       open = { subject, fail };
     });
-    this.#open.add(open);
+    this.#pendingRequests.add(open);
     const response = this.#connection.request(subject, text, { timeout });
     const reply = await Promise.race([response, failed])
       .then((message) => message.json<Reply>())
       .catch((error: unknown) => {
         throw asSwarmError(subject, error);
       })
-      .finally(() => this.#open.delete(open));
+      .finally(() => this.#pendingRequests.delete(open));
     const { result, index = 0, next, warnings } = reply;
     if (reply.ok)
       return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };

@@ -33,10 +33,10 @@ const availabilities = { activate: 'active', pause: 'pause', drain: 'drain' } as
 async function read({ swarm, name }: NodeInput, signal: AbortSignal): Promise<Reading<NodeView>> {
   const { result, index } = await swarm.askUntil('node.get', { id: name }, signal);
   const { ID: id, Spec, Description, Status } = result as ApiNode;
-  const isDrained = Spec.Availability === 'drain';
+  const isSetToDrain = Spec.Availability === 'drain';
   const request = { filters: { node: [id] }, fields: ['Status'] };
-  const tasks = isDrained ? (await swarm.askUntil('task.list', request, signal)).result : [];
-  const left = (tasks as readonly ApiTask[]).filter(
+  const tasks = isSetToDrain ? (await swarm.askUntil('task.list', request, signal)).result : [];
+  const remainingTasks = (tasks as readonly ApiTask[]).filter(
     (task) => !isTerminal(task.Status.State as TaskState),
   );
   return {
@@ -46,12 +46,12 @@ async function read({ swarm, name }: NodeInput, signal: AbortSignal): Promise<Re
       role: Spec.Role,
       state: Status.State,
       availability: Spec.Availability,
-      ...(isDrained && { remaining: left.length }),
+      ...(isSetToDrain && { remaining: remainingTasks.length }),
     },
     index,
     topic: `id ${id}`,
     // The topic selects only the node's own events, so the progress of a drain has to be polled.
-    needsPolling: left.length > 0,
+    needsPolling: remainingTasks.length > 0,
   };
 }
 

@@ -180,17 +180,17 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
   /** Sends a command after all earlier ones, and then reads the object to report the result. */
   command(command: Command): Promise<void> {
     // A command begins a new outcome, unless an earlier command is still open or pending. In that case they share one.
-    const isFirst =
+    const beginsOutcome =
       this.#state.open === 0 &&
       (this.#state.applied === undefined || this.#state.outcome !== 'pending');
     // The previous command's update may have been rolled back since the last read. This command would hide that, so read first.
-    const mustCheck = this.#state.open === 0 && !isFirst;
+    const mustReadFirst = this.#state.open === 0 && !beginsOutcome;
     this.#state.open += 1;
     return this.#turns.run(async () => {
-      if (isFirst) [this.#state.outcome, this.#state.asked] = ['pending', undefined];
+      if (beginsOutcome) [this.#state.outcome, this.#state.asked] = ['pending', undefined];
       let outage: unknown;
       try {
-        if (mustCheck) await this.#read();
+        if (mustReadFirst) await this.#read();
         await this.#send(command);
       } catch (error) {
         const isUnknown = hasCode(error, 'Unavailable') || isOutcomeUnknown(error);
@@ -242,15 +242,16 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     if (reading === undefined) {
       const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
       // Once the object is gone, only a `remove` command counts as a success, and nothing can remain pending.
-      const isLost = outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
-      this.#report({ type: 'gone', outcome: isLost ? 'removed' : outcome });
+      const isOvertakenByRemoval =
+        outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
+      this.#report({ type: 'gone', outcome: isOvertakenByRemoval ? 'removed' : outcome });
       return undefined;
     }
     const { view } = reading;
-    const found = isRemoving ? 'pending' : await this.#outcomeIn(reading);
+    const observedOutcome = isRemoving ? 'pending' : await this.#outcomeIn(reading);
     // While commands are open, the outcome stays pending, because they may still repair a failure. Only a rollback is final.
     const outcome = this.#conclude(
-      this.#state.open === 0 || found === 'rolled-back' ? found : 'pending',
+      this.#state.open === 0 || observedOutcome === 'rolled-back' ? observedOutcome : 'pending',
     );
     if (this.#state.open === 0)
       this.#report({ type: 'seen', state: this.#kind.stateOf(view), view, outcome });
@@ -318,13 +319,13 @@ function driverOf<Input extends WithSwarm, View, Command extends EventObject, Re
   const driver: Driver<Command, Requested> = fromCallback(({ input, sendBack, receive }) => {
     const { state, ...given } = input;
     requireConnection(given.swarm);
-    const own = new ObjectDriver(kind, given as Input, state, sendBack);
-    const fail = (error: unknown): void => own.fail(error, 'unknown');
-    own.follow().catch(fail);
+    const objectDriver = new ObjectDriver(kind, given as Input, state, sendBack);
+    const fail = (error: unknown): void => objectDriver.fail(error, 'unknown');
+    objectDriver.follow().catch(fail);
     receive((command) => {
-      own.command(command as Command).catch(fail);
+      objectDriver.command(command as Command).catch(fail);
     });
-    return () => own.stop();
+    return () => objectDriver.stop();
   });
   // The driver mutates its state, so it is copied on persisting and restoring. Otherwise later changes would alter the snapshot.
   driver.getPersistedSnapshot = driver.restoreSnapshot = (snapshot: Snapshot<unknown>) => {

@@ -29,7 +29,7 @@ export class PersistedState {
   #isSending = false;
   #sending: Promise<void> | undefined;
   /** Aborts when the actor ends. Its last value is then sent without a pause, and given up sooner. */
-  readonly #last = new AbortController();
+  readonly #actorEnded = new AbortController();
   /** Aborts when no more writes may be tried: the lease is lost, or `end` has waited too long. */
   readonly #givenUp = new AbortController();
 
@@ -78,7 +78,7 @@ export class PersistedState {
 
   /** Flushes the newest value. Resolves when it is stored, cannot be stored, or has waited too long. */
   async end(): Promise<void> {
-    this.#last.abort();
+    this.#actorEnded.abort();
     const timer = setTimeout(() => this.#givenUp.abort(new Error('no manager answers')), lastMs);
     await this.#sending;
     clearTimeout(timer);
@@ -101,11 +101,11 @@ export class PersistedState {
       } catch (error) {
         this.#failure = errorText(error);
         this.#onFailure?.(error);
-        const isWrong = error instanceof SwarmError && error.code === 'InvalidArgument';
+        const isInvalid = error instanceof SwarmError && error.code === 'InvalidArgument';
         // The value is not retried if the managers reject it as invalid, or if the actor is ending.
-        if (isWrong || this.#last.signal.aborted) this.#sent = text;
+        if (isInvalid || this.#actorEnded.signal.aborted) this.#sent = text;
       }
-      await pause(systemClock, pauseMs, this.#last.signal);
+      await pause(systemClock, pauseMs, this.#actorEnded.signal);
     }
     this.#isSending = false;
   }

@@ -20,9 +20,9 @@ export interface ActorView {
 }
 
 /** Makes a client's name one token of a NATS subject, in which dots separate tokens. */
-const wordOf = (program: string): string => program.replaceAll('.', '+');
+const subjectTokenOf = (program: string): string => program.replaceAll('.', '+');
 export const subjectOf = (program: string, ...words: readonly string[]): string =>
-  ['natswarm.v1.actor', wordOf(program), ...words].join('.');
+  ['natswarm.v1.actor', subjectTokenOf(program), ...words].join('.');
 
 /** A handle to an actor that runs in another bus client. */
 export class RemoteActor {
@@ -81,7 +81,7 @@ export class RemoteActor {
       wake();
     };
     signal?.addEventListener('abort', end, { once: true });
-    const ends = [
+    const unsubscribes = [
       this.#link.subscribe(this.#subject('state'), (message) => {
         next = message.json();
         wake();
@@ -110,7 +110,7 @@ export class RemoteActor {
       }
     } finally {
       signal?.removeEventListener('abort', end);
-      for (const stop of ends) stop();
+      for (const stop of unsubscribes) stop();
     }
   }
 }

@@ -33,7 +33,10 @@ const retry = { firstMs: 2_000, maxMs: checkIntervalMs } as const;
  * Checks after each connection, and twice a minute, whether the managers have changed and whether the client needs a new certificate.
  * A rotation of the cluster's root ends all connections once, so each program notices it in time.
  */
-export async function keepRenewed(link: ClientLink, holder: ClientCertificate): Promise<void> {
+export async function keepRenewed(
+  link: ClientLink,
+  certificateStore: ClientCertificate,
+): Promise<void> {
   const end = new AbortController();
   let wake = new AbortController();
   link.onClose(() => {
@@ -46,7 +49,7 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
   while (!end.signal.aborted) {
     wake = new AbortController();
     try {
-      await renewIfDue(link, holder);
+      await renewIfDue(link, certificateStore);
       [failures, hasWarned] = [0, false];
     } catch (error) {
       failures += 1;
@@ -65,11 +68,11 @@ export async function keepRenewed(link: ClientLink, holder: ClientCertificate): 
   }
 }
 
-async function renewIfDue(link: ClientLink, holder: ClientCertificate): Promise<void> {
+async function renewIfDue(link: ClientLink, certificateStore: ClientCertificate): Promise<void> {
   // Without a signing request, the operation issues no certificate, and only returns the root CAs and the managers' addresses.
   const { Roots, Servers } = (await link.queueRequest('client.renew', {})).result as Grant;
-  holder.takeServers?.(Servers);
-  if (!holder.isDue(Roots)) return;
-  const request = await signingRequestFor(holder.key());
-  holder.take((await link.queueRequest('client.renew', { request })).result as Grant);
+  certificateStore.takeServers?.(Servers);
+  if (!certificateStore.isDue(Roots)) return;
+  const request = await signingRequestFor(certificateStore.key());
+  certificateStore.take((await link.queueRequest('client.renew', { request })).result as Grant);
 }

@@ -56,21 +56,21 @@ export async function hasRequestedChanges(
   // Repeat the commands on the current spec. Of a rollback, only the task template is checked.
   const { TaskTemplate } = restored ?? spec;
   const repeated = mergePatch(serviceType.schema, { ...spec, TaskTemplate }, patch);
-  const stored = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
+  const storedNetworkIds = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
   // the managers append the proxy's network to a service with routes
-  const ofProxy = checkHttpLabels(spec.Labels) && stored.at(-1);
+  const proxyNetworkId = checkHttpLabels(spec.Labels) && storedNetworkIds.at(-1);
   // Makes a spec comparable: it fills in defaults, turns network names into IDs, drops the proxy's network and sorts the lists.
-  const normal = async (input: unknown): Promise<string> => {
+  const normalized = async (input: unknown): Promise<string> => {
     const replicas = (): number => spec.Mode.Replicated?.Replicas ?? 1;
     const whole = convertServiceSpec(input, { apiVersion: '', newName: () => '', replicas });
     const networks = await Promise.all(
       (whole.TaskTemplate.Networks ?? []).map(async ({ Target, ...rest }) => ({
         ...rest,
-        Target: stored.includes(Target) ? Target : await idOf(Target),
+        Target: storedNetworkIds.includes(Target) ? Target : await idOf(Target),
       })),
     );
-    const Networks = networks.filter(({ Target }) => Target !== ofProxy);
+    const Networks = networks.filter(({ Target }) => Target !== proxyNetworkId);
     return JSON.stringify({ ...whole, TaskTemplate: { ...whole.TaskTemplate, Networks } }, sorted);
   };
-  return sameData(JSON.parse(await normal(repeated)), JSON.parse(await normal(spec)));
+  return sameData(JSON.parse(await normalized(repeated)), JSON.parse(await normalized(spec)));
 }

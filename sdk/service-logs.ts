@@ -48,16 +48,18 @@ export async function* readServiceLogs(
     // `omitted` lists the logs that are incomplete in this page. One that timed out ('no-answer') but has a cursor is partly read: a slow
     // node's page ends at the manager's timeout, and the next one continues there.
     const { omitted = [] } = page;
-    const partial = omitted.filter(
+    const partlyRead = omitted.filter(
       ({ reason, task = '' }) => reason === 'no-answer' && task in page.places,
     );
-    const hasAdvanced = partial.some(({ task }) => page.lines.some((line) => line.task === task));
-    stalls = hasAdvanced || partial.length === 0 ? 0 : stalls + 1;
+    const hasAdvanced = partlyRead.some(({ task }) =>
+      page.lines.some((line) => line.task === task),
+    );
+    stalls = hasAdvanced || partlyRead.length === 0 ? 0 : stalls + 1;
     // A partly read log causes no warning while it advances. A read that does not follow also retries it a few times before it ends.
-    const resumes = hasAdvanced || (!isFollowing && partial.length > 0 && stalls < stallsMax);
-    const missing = omitted.filter((one) => !(resumes && partial.includes(one)));
+    const resumes = hasAdvanced || (!isFollowing && partlyRead.length > 0 && stalls < stallsMax);
+    const omissionsToReport = omitted.filter((one) => !(resumes && partlyRead.includes(one)));
     // A cause that lasts is in every page, and is reported once.
-    const causes = new Set(missing.map(({ message }) => message));
+    const causes = new Set(omissionsToReport.map(({ message }) => message));
     for (const cause of causes)
       if (!warned.has(cause)) warn?.(`the logs of service ${id} are incomplete: ${cause}`);
     warned = causes;

@@ -146,17 +146,17 @@ export class SimulatedEngine {
 
   /** Makes a running container exit by itself with this code. */
   crash(taskId: string, exitCode: number): void {
-    this.#end(this.#must(taskId), exitCode);
+    this.#end(this.#requireContainer(taskId), exitCode);
   }
 
   exhaustMemory(taskId: string): void {
-    const container = this.#must(taskId);
+    const container = this.#requireContainer(taskId);
     container.outOfMemory = true;
     this.#end(container, killed);
   }
 
   setHealth(taskId: string, health: 'healthy' | 'unhealthy'): void {
-    const container = this.#must(taskId);
+    const container = this.#requireContainer(taskId);
     container.health = health;
     this.#changed(container);
   }
@@ -167,7 +167,7 @@ export class SimulatedEngine {
   }
 
   print(taskId: string, stream: 'stdout' | 'stderr', text: string): void {
-    const container = this.#must(taskId);
+    const container = this.#requireContainer(taskId);
     const data = new TextEncoder().encode(`${text}\n`);
     container.log.push({ stream, data });
     this.#changed(container);
@@ -405,7 +405,7 @@ export class SimulatedEngine {
     this.#options.clock.setTimeout(run, ms);
   }
 
-  #must(taskId: string): Container {
+  #requireContainer(taskId: string): Container {
     const container = this.#containers.get(taskId);
     if (container === undefined) throw new Error(`no container of task ${taskId}`);
     return container;

@@ -169,11 +169,11 @@ export class SimLogClient implements StateLog {
   /** Reads from any reachable replica, so it needs no leader, and may lack the newest records. */
   read(from: number, max: number): Promise<readonly LogRecord[]> {
     const { replicas } = this.#log;
-    const here = (): boolean => replicas?.isUp(this.#server) !== false;
+    const isOwnServerUp = (): boolean => replicas?.isUp(this.#server) !== false;
     return this.#request(() => {
       const end = replicas?.readEnd(this.#server) ?? Number.POSITIVE_INFINITY;
       return this.#log.slice(from, max).filter(({ seq }) => seq <= end);
-    }, here);
+    }, isOwnServerUp);
   }
 
   /** Reads one record from the log's leader, which never lags. */

@@ -203,7 +203,7 @@ export class SimBus implements Bus {
     this.#servers = servers;
     this.up = new Pipe(network);
     this.down = new Pipe(network);
-    const running = this.#running();
+    const running = this.#runningServers();
     this.#connected = running.length > 0;
     if (this.#connected) this.server = network.random.pick(running);
   }
@@ -309,7 +309,7 @@ export class SimBus implements Bus {
 
   /** Drops the connection and reconnects to this server. */
   moveTo(server: string): void {
-    if (!this.#reachable || !this.#running().includes(server)) return;
+    if (!this.#reachable || !this.#runningServers().includes(server)) return;
     if (this.#connected) this.#set(false);
     this.server = server;
     this.#set(true);
@@ -326,10 +326,10 @@ export class SimBus implements Bus {
   refresh(): void {
     const { servers } = this.#network;
     if (this.#connected && !(this.#reachable && servers.isUp(this.server))) this.#set(false);
-    if (!this.#connected && this.#reachable && this.#running().length > 0) this.#reconnect();
+    if (!this.#connected && this.#reachable && this.#runningServers().length > 0) this.#reconnect();
   }
 
-  #running(): readonly string[] {
+  #runningServers(): readonly string[] {
     return this.#servers.filter((id) => this.#network.servers.isUp(id));
   }
 
@@ -338,7 +338,7 @@ export class SimBus implements Bus {
     const { clock, random } = this.#network;
     const connect = (): void => {
       this.#reconnecting = false;
-      const running = this.#running();
+      const running = this.#runningServers();
       if (this.#connected || !this.#reachable || running.length === 0) return;
       this.server = random.pick(running);
       this.#set(true);

@@ -24,16 +24,16 @@ export function boundConnections(
   server.on('connection', (socket: Socket) => {
     const key = peerOf(socket);
     open.add(socket);
-    const one = { address: socket.remoteAddress ?? '', key, socket };
-    waiting.set(key, one);
+    const newcomer = { address: socket.remoteAddress ?? '', key, socket };
+    waiting.set(key, newcomer);
     socket.once('close', () => {
       open.delete(socket);
       if (waiting.get(key)?.socket === socket) waiting.delete(key);
     });
     if (open.size <= max) return;
-    const longest = connectionToClose(waiting.values()) ?? one;
-    waiting.delete(longest.key);
-    longest.socket.destroy();
+    const toClose = connectionToClose(waiting.values()) ?? newcomer;
+    waiting.delete(toClose.key);
+    toClose.socket.destroy();
   });
   watchRequests((socket) => waiting.delete(peerOf(socket)));
   return () => {

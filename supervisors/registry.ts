@@ -99,12 +99,12 @@ export class Registry {
 
   #line(address: string, { actor, since, waiting, phase }: Running): TreeLine {
     const { restarts = 0, lastError = '' } = this.#failures.get(address) ?? {};
-    const word = phase?.();
+    const currentPhase = phase?.();
     return {
       address,
       supervisor: parentAddress(address),
       state: stateOf(actor.getSnapshot()),
-      ...(word !== undefined && { phase: word }),
+      ...(currentPhase !== undefined && { phase: currentPhase }),
       since,
       restarts,
       lastError,
@@ -117,14 +117,14 @@ const parentAddress = (address: string): string =>
   address.slice(0, Math.max(0, address.lastIndexOf('/')));
 
 const stateOf = (snapshot: ReturnType<ChildActor['getSnapshot']>): string =>
-  snapshot.value === undefined ? snapshot.status : path(snapshot.value);
+  snapshot.value === undefined ? snapshot.status : statePath(snapshot.value);
 
 /** Formats an xstate state value as a dotted path. Parallel regions are separated by spaces. */
-function path(value: unknown): string {
+function statePath(value: unknown): string {
   if (typeof value !== 'object' || value === null) return String(value);
   return Object.entries(value)
     .map(([name, below]) => {
-      const rest = path(below);
+      const rest = statePath(below);
       return rest === '' ? name : `${name}.${rest}`;
     })
     .join(' ');

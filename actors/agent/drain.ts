@@ -55,15 +55,15 @@ export async function drain(
     terms = response ?? terms;
     const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
     const isTimedOut = clock.now() - began >= limitMs;
-    const open = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
-    const hasExited = open === undefined;
-    const isUnlisted = open === 'unknown';
-    if (hasExited || (isUnlisted && isTimedOut)) return;
+    const connections = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
+    const hasExited = connections === undefined;
+    const hasListingFailed = connections === 'unknown';
+    if (hasExited || (hasListingFailed && isTimedOut)) return;
     const isStillRouted = !terms?.isDropped;
-    if (isUnlisted || (isStillRouted && !isTimedOut)) continue;
+    if (hasListingFailed || (isStillRouted && !isTimedOut)) continue;
     sorter ??= new StreamSorter(limitMs);
     // natswarm's own probes also come from the proxies' addresses.
-    const clientConnections = open.filter((one) => !isProbe(one));
+    const clientConnections = connections.filter((one) => !isProbe(one));
     const streams = sorter.streamsIn(clientConnections, clock.now(), isTimedOut);
     if (closesStreams) await routed.close(streams).catch(noteFailure);
     const requests = clientConnections.length - streams.length;

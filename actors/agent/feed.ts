@@ -12,7 +12,7 @@ export class Feed {
   #seq = 0;
   #last: FeedResponse | undefined;
   /** Resumes `fill`, which pauses while the buffer is full. */
-  #wake: (() => void) | undefined;
+  #resumeFilling: (() => void) | undefined;
   #onProgress: (() => void) | undefined;
 
   constructor(wallNow: () => number) {
@@ -32,7 +32,7 @@ export class Feed {
         if (this.#frames.length === 1) onFirst();
         this.#onProgress?.();
         if (this.#bytes >= limits.logResponseBytesMax)
-          await new Promise<void>((resolve) => (this.#wake = resolve));
+          await new Promise<void>((resolve) => (this.#resumeFilling = resolve));
       }
       this.#end = 'ended';
     } catch (error) {
@@ -75,9 +75,9 @@ export class Feed {
     this.#seq += 1;
     const frames = this.#take(bytesMax);
     // If the stream has failed, `#end` is its error, which is sent only after all buffered data.
-    const isLast = this.#frames.length === 0 && frames.length === 0;
+    const isDrained = this.#frames.length === 0 && frames.length === 0;
     this.#last =
-      isLast && typeof this.#end === 'object'
+      isDrained && typeof this.#end === 'object'
         ? { ok: false, error: wireFault(this.#end) }
         : this.#response(frames);
     return this.#last;
@@ -103,8 +103,8 @@ export class Feed {
       at += piece.length;
     }
     this.#bytes = this.#frames.reduce((sum, { length }) => sum + length, 0);
-    this.#wake?.();
-    this.#wake = undefined;
+    this.#resumeFilling?.();
+    this.#resumeFilling = undefined;
     return out;
   }
 }

@@ -28,11 +28,12 @@ export class HealthGrace {
   /** The task must be running. Its status may be that of an earlier agent, whose grace period then continues. */
   constructor(ports: HealthGracePorts) {
     const { task, status } = ports.current();
-    const onClock = (at: number): number => ports.clock.now() - Math.max(0, ports.wallNow() - at);
+    const toMonotonic = (at: number): number =>
+      ports.clock.now() - Math.max(0, ports.wallNow() - at);
     this.#ports = ports;
     // `runningAt` is the leader's record of the start, and may be missing. The status is this node's; the earlier time counts.
-    this.#runningAt = onClock(Math.min(task.runningAt ?? status.at, status.at));
-    this.#unhealthyAt = isUnhealthy({ status }) ? onClock(status.at) : undefined;
+    this.#runningAt = toMonotonic(Math.min(task.runningAt ?? status.at, status.at));
+    this.#unhealthyAt = isUnhealthy({ status }) ? toMonotonic(status.at) : undefined;
     this.#warning = isUnhealthy({ status }) ? undefined : status.err;
   }
 

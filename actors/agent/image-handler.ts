@@ -114,13 +114,13 @@ export class ImageHandler {
   async #push(image: string, sources: readonly ImageSource[]): Promise<PushState> {
     const [source] = sources;
     if (source === undefined) throw new Fault('NotFound', `no node can serve ${image}`);
-    const running = this.#pushes.get(image);
+    const existing = this.#pushes.get(image);
     // A transfer that has ended is forgotten, so a failure is reported once, and the next request starts over.
-    if (running?.state.state !== 'fetching') this.#pushes.delete(image);
+    if (existing?.state.state !== 'fetching') this.#pushes.delete(image);
     // `key` identifies the build. A success (`here`) is checked against the engine below, because the image may have been removed since.
-    if (running?.sources[0]?.key === source.key && running.state.state !== 'here') {
-      running.sources = sources;
-      return running.state;
+    if (existing?.sources[0]?.key === source.key && existing.state.state !== 'here') {
+      existing.sources = sources;
+      return existing.state;
     }
     if (await this.#images.has(image, source.key))
       return { ...initialPushState, state: 'here', percent: 100 };

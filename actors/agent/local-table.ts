@@ -46,8 +46,8 @@ export class LocalTable {
   /** Replaces all rows in `buckets` with `rows`. */
   replace(buckets: readonly number[], rows: readonly TableRow[]): void {
     const keys = new Set(rows.map(rowKey));
-    const held = buckets.flatMap((bucket) => [...this.#digest.keysIn(bucket)]);
-    this.applyChange({ put: rows, remove: held.filter((key) => !keys.has(key)) });
+    const storedKeys = buckets.flatMap((bucket) => [...this.#digest.keysIn(bucket)]);
+    this.applyChange({ put: rows, remove: storedKeys.filter((key) => !keys.has(key)) });
   }
 
   /** Returns the changes since the last call; undefined without any. */

@@ -79,18 +79,18 @@ export class NetworkTables {
   }
 
   #onMessage(body: unknown): void {
-    const news = networkUpdateFrom(body);
-    if (news === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
-    if (!this.#hadSession || this.#ports.gate.isStale(news)) return;
+    const update = networkUpdateFrom(body);
+    if (update === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
+    if (!this.#hadSession || this.#ports.gate.isStale(update)) return;
     // Tables are accepted without a session, which needs a state log write, because other nodes wait until this one has them.
     this.#hasLeader = true;
-    switch (news.about) {
+    switch (update.about) {
       case 'tables':
-        return this.#onTables(news.tables);
+        return this.#onTables(update.tables);
       case 'rows':
-        return this.#onRows(news);
+        return this.#onRows(update);
       case 'change':
-        return this.#onChange(news);
+        return this.#onChange(update);
     }
   }
 
@@ -127,8 +127,8 @@ export class NetworkTables {
   }
 
   /** Handles a change that takes a table from the state log record `since` to the record `index`, after which it should have `digest`. */
-  #onChange(news: Extract<TableUpdate, { about: 'change' }>): void {
-    const { networkId, since, index, digest, change } = news;
+  #onChange(update: Extract<TableUpdate, { about: 'change' }>): void {
+    const { networkId, since, index, digest, change } = update;
     const table = this.#tables.get(networkId);
     if (table === undefined) return this.#markIncomplete(networkId);
     if (table.index === undefined) return; // the requested rows will include it

@@ -90,13 +90,13 @@ export class Prefetcher {
   /** Runs a transfer and stores its result, which is `unknown` if the leader has stopped polling or the engine is unavailable. */
   async #run(transfer: Transfer): Promise<void> {
     const { clock, scope } = this.#ports;
-    const abandoned = async (own: AbortSignal): Promise<FetchReport> => {
+    const waitUntilAbandoned = async (own: AbortSignal): Promise<FetchReport> => {
       while (!own.aborted && clock.now() - transfer.requestedAt < abandonedMs)
         await pause(clock, abandonedMs, own);
       return { state: 'unknown' };
     };
     transfer.result = await untilDone(scope, (own) =>
-      Promise.race([this.#get(transfer, own), abandoned(own)]),
+      Promise.race([this.#get(transfer, own), waitUntilAbandoned(own)]),
     ).catch(() => ({ state: 'unknown' }));
   }
 
@@ -109,9 +109,9 @@ export class Prefetcher {
     const isPinned = pins.length > 0;
     if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope)))
       return { state: 'here' };
-    const places = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
+    const fetchers = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
     const errors: string[] = [];
-    for (const get of isPinned ? places.toReversed() : places) {
+    for (const get of isPinned ? fetchers.toReversed() : fetchers) {
       const result = await get();
       if (result === 'fetched') return { state: 'here' };
       if (result !== 'not-found') errors.push(result.error);

@@ -18,7 +18,7 @@ interface Context extends ProbePorts, ProbeRecord {
 type Outcome = { readonly event: { readonly output: ProbeResult } };
 
 /** How long the first probe may stay unanswered before a second one is sent beside it, ms. */
-const secondMs = 5_000;
+const secondProbeAfterMs = 5_000;
 const record = { type: 'record', params: ({ event }: Outcome) => event.output } as const;
 
 /**
@@ -46,7 +46,7 @@ export const probeMachine = setup({
     report: ({ context }) => context.onResponse(context.response),
   },
   delays: {
-    second: secondMs,
+    second: secondProbeAfterMs,
     // Until the port has responded, the retry comes sooner, because a deploy may be waiting for it.
     unsent: ({ context }) => (context.response.state === 'given' ? 60_000 : 3_000),
     rest: ({ context }) => context.restMs,
@@ -54,7 +54,7 @@ export const probeMachine = setup({
   },
 }).createMachine({
   id: 'probe',
-  context: ({ input }) => ({ ...input, sentAt: 0, restMs: 0, secondLimitMs: secondMs }),
+  context: ({ input }) => ({ ...input, sentAt: 0, restMs: 0, secondLimitMs: secondProbeAfterMs }),
   initial: 'asking',
   states: {
     // No proxy has sent the probe, so nothing was learned about the task.

@@ -25,7 +25,7 @@ export class Reporter implements StatusReporter {
   /** Whether a request or a pause is active. */
   #busy = false;
   /** The timer of the pause after a failure. */
-  #pausing: number | undefined;
+  #retryTimer: number | undefined;
   /** The timer during which statuses are collected, so that they are sent together. */
   #gathering: { readonly timer: number; readonly until: number } | undefined;
   #pace = reportPaceOf(0);
@@ -47,8 +47,8 @@ export class Reporter implements StatusReporter {
     this.#repeats.delete(taskId);
     this.#pending.set(taskId, status);
     // States before `running` only show progress, so they have their own batching delay. Both delays grow in large clusters.
-    const isStep = taskStateRank[status.state] < taskStateRank.running;
-    this.#dueWithin(isStep ? this.#pace.stepMs : this.#pace.resultMs);
+    const isIntermediateState = taskStateRank[status.state] < taskStateRank.running;
+    this.#dueWithin(isIntermediateState ? this.#pace.stepMs : this.#pace.resultMs);
   }
 
   /** Reports what a task waits for. The leader drops a note that follows another status too closely, so the last one is sent twice. */
@@ -64,12 +64,12 @@ export class Reporter implements StatusReporter {
 
   /** Schedules a report in `ms`, unless an earlier one is scheduled. */
   #dueWithin(ms: number): void {
-    if (ms === 0) return this.#due();
+    if (ms === 0) return this.#markDue();
     const { clock } = this.#ports;
     const until = clock.now() + ms;
     if (this.#gathering !== undefined && this.#gathering.until <= until) return;
     clock.clearTimeout(this.#gathering?.timer);
-    this.#gathering = { timer: clock.setTimeout(() => this.#due(), ms), until };
+    this.#gathering = { timer: clock.setTimeout(() => this.#markDue(), ms), until };
   }
 
   /** Records that a session has opened or closed. A new session ends the retry pause, because its leader accepts reports. */
@@ -79,32 +79,32 @@ export class Reporter implements StatusReporter {
     if (!isOpen) return;
     this.#pace = reportPaceOf(heartbeatMs);
     this.#failures = 0;
-    if (this.#pausing !== undefined) this.#endPause();
-    this.#due();
+    if (this.#retryTimer !== undefined) this.#endPause();
+    this.#markDue();
   }
 
   close(): void {
     this.#closed = true;
     this.#hasSession = false;
     for (const timer of this.#repeats.values()) this.#ports.clock.clearTimeout(timer);
-    this.#ports.clock.clearTimeout(this.#pausing);
+    this.#ports.clock.clearTimeout(this.#retryTimer);
     this.#ports.clock.clearTimeout(this.#gathering?.timer);
   }
 
   #endPause(): void {
-    this.#ports.clock.clearTimeout(this.#pausing);
-    this.#pausing = undefined;
+    this.#ports.clock.clearTimeout(this.#retryTimer);
+    this.#retryTimer = undefined;
     this.#busy = false;
   }
 
-  #due(): void {
+  #markDue(): void {
     this.#ports.clock.clearTimeout(this.#gathering?.timer);
     this.#gathering = undefined;
     this.#isDue = true;
-    this.#wake();
+    this.#sendIfDue();
   }
 
-  #wake(): void {
+  #sendIfDue(): void {
     if (this.#busy || !this.#isDue || !this.#hasSession || this.#pending.size === 0) return;
     this.#busy = true;
     // Waits for the end of this turn, so that all statuses of one message or timer form one report.
@@ -125,16 +125,16 @@ export class Reporter implements StatusReporter {
       for (const [taskId, status] of batch)
         if (this.#pending.get(taskId) === status) this.#pending.delete(taskId);
       this.#busy = false;
-      this.#wake();
+      this.#sendIfDue();
       return;
     }
     this.#failures++;
     this.#isDue = true;
     if (this.#closed) return;
-    this.#pausing = this.#ports.clock.setTimeout(
+    this.#retryTimer = this.#ports.clock.setTimeout(
       () => {
         this.#endPause();
-        this.#wake();
+        this.#sendIfDue();
       },
       retryPauseMs(this.#failures, this.#ports.random()),
     );

@@ -26,7 +26,7 @@ const requestTimeoutMs = 5_000;
 /** An unchanged report is repeated after this time, because the labels may have changed, ms. */
 const repeatMs = 5_000;
 /** The verdict that is assumed if the leader rejects a report as invalid or does not know the task, so that nothing waits for it. */
-const accepted: SocketsVerdict = { isReady: true, mustWait: false };
+const fallbackVerdict: SocketsVerdict = { isReady: true, mustWait: false };
 
 /**
  * Polls the sockets of one routed task (a backend of the HTTPS proxy), and reports their changes to the leader. The leader's verdict
@@ -53,7 +53,7 @@ export class SocketWatch {
   #verdict: SocketsVerdict | undefined;
   #wasReady = false;
   /** Whether the leader's latest verdict made the rollout wait for the task. */
-  #wasHeld: boolean;
+  #wasRolloutWaiting: boolean;
   /** The latest error, and since when the checks have been failing. */
   #failure: { readonly error: string; readonly since: number } | undefined;
   #hasExited = false;
@@ -73,7 +73,7 @@ export class SocketWatch {
     this.#responses = task.sockets?.responses ?? [];
     const address = `agent/${ports.nodeId}/probes/${task.id}`;
     this.#probes = new Supervisor({ clock: ports.clock, report: ports.log, address });
-    this.#wasHeld = task.awaitsResponse === true;
+    this.#wasRolloutWaiting = task.awaitsResponse === true;
     this.#changedAt = ports.clock.now();
   }
 
@@ -99,7 +99,7 @@ export class SocketWatch {
       // after a failed check or a rejected report, where it would cause a busy loop.
       if (
         this.#failure !== undefined ||
-        this.#verdict === accepted ||
+        this.#verdict === fallbackVerdict ||
         sameData(this.#responses, this.#last?.responses)
       )
         await untilDone(signal, (own) =>
@@ -117,7 +117,7 @@ export class SocketWatch {
     scope: AbortSignal,
   ): Promise<'passed' | 'exited' | { readonly error: string }> {
     while (!this.#hasExited && this.#verdict?.mustWait !== false) {
-      const failure = this.#wasHeld ? undefined : this.#failure;
+      const failure = this.#wasRolloutWaiting ? undefined : this.#failure;
       if (failure && this.#ports.clock.now() - failure.since >= timeoutMs) return failure;
       await this.#checked.next(scope);
       if (scope.aborted) throw abortedError();
@@ -150,19 +150,23 @@ export class SocketWatch {
   /** Lists the task's sockets once, reports them to the leader if necessary, and applies its verdict. */
   async #round(): Promise<void> {
     this.#routed ??= await this.#open();
-    const seen = await this.#routed.sockets();
-    this.#hasExited = seen === undefined;
-    if (seen === undefined || this.#end.signal.aborted) return this.stop();
+    const listed = await this.#routed.sockets();
+    this.#hasExited = listed === undefined;
+    if (listed === undefined || this.#end.signal.aborted) return this.stop();
     this.#onListed();
     const now = this.#ports.clock.now();
     const { isClosed } = this;
-    const found = isClosed ? { ...seen, open: [], unreachable: [] } : seen;
-    const isSame = sameData({ ...this.#last, isSettled: undefined, responses: undefined }, found);
+    const reportable = isClosed ? { ...listed, open: [], unreachable: [] } : listed;
+    const isSame = sameData(
+      { ...this.#last, isSettled: undefined, responses: undefined },
+      reportable,
+    );
     if (!isSame || isClosed) this.#changedAt = now;
     // "Settled" means that the ports have been unchanged for so long that the application has probably finished starting.
     const isSettled =
-      (isSame && this.#last?.isSettled) || hasSettled(found, now - this.#changedAt, this.#wasReady);
-    const sockets = { ...found, ...(isSettled && { isSettled }), responses: this.#responses };
+      (isSame && this.#last?.isSettled) ||
+      hasSettled(reportable, now - this.#changedAt, this.#wasReady);
+    const sockets = { ...reportable, ...(isSettled && { isSettled }), responses: this.#responses };
     // Until the leader lets the rollout continue, every round reports. After that, only changes and periodic repeats do.
     const hasPassed = this.#verdict?.mustWait === false;
     const isDue = !hasPassed || now - this.#reportedAt >= repeatMs;
@@ -170,7 +174,7 @@ export class SocketWatch {
     this.#last = sockets;
     this.#reportedAt = now;
     this.#verdict = await this.#report(sockets);
-    this.#wasHeld = this.#verdict?.mustWait ?? this.#wasHeld;
+    this.#wasRolloutWaiting = this.#verdict?.mustWait ?? this.#wasRolloutWaiting;
     this.#wasReady ||= this.#verdict?.isReady === true;
     if (this.#verdict) this.#syncProbes(this.#verdict);
   }
@@ -179,12 +183,12 @@ export class SocketWatch {
   #syncProbes({ probes, hasSuccessor }: SocketsVerdict): void {
     if (probes === undefined) return;
     const { clock, log } = this.#ports;
-    const isNews = !sameData([probes, hasSuccessor], this.#lastProbeOrders);
+    const haveOrdersChanged = !sameData([probes, hasSuccessor], this.#lastProbeOrders);
     this.#lastProbeOrders = [probes, hasSuccessor];
     for (const [id, probe] of this.#probes.list())
       if (!probes.some(({ port }) => `${port}` === id))
         background(this.#probes.stop(id), log, 'task_hook_failed');
-      else if (isNews) probe.send({ type: 'again' });
+      else if (haveOrdersChanged) probe.send({ type: 'again' });
     const known = new Map(this.#responses.map((one) => [one.port, one]));
     this.#responses = probes.map(
       ({ port }) => known.get(port) ?? { port, state: 'awaited', isNew: true },
@@ -223,6 +227,6 @@ export class SocketWatch {
       .request(subjects.agent(nodeId, 'serve'), { taskId: this.task.id, sockets }, requestTimeoutMs)
       .then(socketsReplyFrom, () => undefined);
     if (reply?.ok !== false) return reply;
-    return ['InvalidArgument', 'NotFound'].includes(reply.error.code) ? accepted : undefined;
+    return ['InvalidArgument', 'NotFound'].includes(reply.error.code) ? fallbackVerdict : undefined;
   }
 }

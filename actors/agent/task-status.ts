@@ -98,7 +98,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
   const reason = reasonCodes.get(exit?.reason);
   const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
   // Tells the leader that the container completed by itself, and was not ended by a shutdown of its node.
-  const evidence = end.exit?.kind === 'exited' && { exitedBeforeShutdown: true };
+  const ownExitFields = end.exit?.kind === 'exited' && { exitedBeforeShutdown: true };
   const status: Progress =
     failure !== undefined
       ? {
@@ -111,7 +111,7 @@ export function endStatus(last: Progress, end: End): Progress | undefined {
         }
       : end.stopped
         ? { state: 'shutdown', message: 'shutdown', ...container }
-        : { state: 'complete', message: 'finished', ...container, ...warning, ...evidence };
+        : { state: 'complete', message: 'finished', ...container, ...warning, ...ownExitFields };
   return isAdvance(last.state, status.state) ? status : undefined;
 }
 

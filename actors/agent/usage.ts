@@ -44,26 +44,26 @@ async function reportEach(
   scope: AbortSignal,
 ): Promise<void> {
   const { clock, running } = ports;
-  let before: ReadonlyMap<string, ContainerUsage> = new Map();
-  let countedBefore: Iterable<string> = [];
+  let previousUsages: ReadonlyMap<string, ContainerUsage> = new Map();
+  let servicesWithConnections: Iterable<string> = [];
   for (; !scope.aborted; await pause(clock, scaleEveryMs, scope)) {
-    const [now, loads, counts] = await Promise.all([
+    const [usages, loads, counts] = await Promise.all([
       readUsages(ports, running(), scope),
       readCustomMetrics(ports, running(), scope),
       // After a failure no counts are sent, and the leader treats them as missing.
       ports.clients?.connections().catch(() => undefined),
     ]);
-    const ids = new Set([...now.keys(), ...loads.keys()]);
+    const ids = new Set([...usages.keys(), ...loads.keys()]);
     const tasks = [...ids].flatMap((id) => {
-      const [last, usage, load] = [before.get(id), now.get(id), loads.get(id)];
+      const [last, usage, load] = [previousUsages.get(id), usages.get(id), loads.get(id)];
       // CPU usage needs two readings.
       if (usage !== undefined && last === undefined) return [];
       const used = usage && last ? usageBetween(last, usage) : { cpu: 0, memory: 0 };
       return [{ id, ...used, ...load }];
     });
-    before = now;
-    const connections = counts && connectionCounts(counts, countedBefore);
-    countedBefore = [...(counts ?? [])].flatMap(([id, open]) => (open > 0 ? id : []));
+    previousUsages = usages;
+    const connections = counts && connectionCounts(counts, servicesWithConnections);
+    servicesWithConnections = [...(counts ?? [])].flatMap(([id, open]) => (open > 0 ? id : []));
     for (const report of reportsOf({ tasks, ...(connections && { connections }) })) publish(report);
   }
 }
@@ -71,9 +71,12 @@ async function reportEach(
 /** Returns the connection counts, with a 0 for services that had connections last time. The leader would otherwise keep the old count. */
 const connectionCounts = (
   counts: ReadonlyMap<string, number>,
-  before: Iterable<string>,
+  previousServiceIds: Iterable<string>,
 ): NonNullable<UsageReport['connections']> =>
-  [...new Set([...counts.keys(), ...before])].map((id) => ({ id, open: counts.get(id) ?? 0 }));
+  [...new Set([...counts.keys(), ...previousServiceIds])].map((id) => ({
+    id,
+    open: counts.get(id) ?? 0,
+  }));
 
 /** Splits a report into parts of bounded size. An empty `connections` list is still sent, to show that this node counts them. */
 function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport> {

@@ -189,28 +189,31 @@ export class Worker {
    * @param isInFullSet whether the assignment is part of the full set, rather than an increment
    * @param isWhole whether `task` has its spec; ended tasks are assigned without it
    */
-  #put(task: Task, full: boolean, isWhole: boolean, traceparent?: string): void {
+  #put(task: Task, isInFullSet: boolean, isWhole: boolean, traceparent?: string): void {
     this.#fullSet?.add(task.id);
     const entry = this.#entries.get(task.id);
-    if (entry === undefined) return this.#add(task, full, isWhole, traceparent);
-    const known = entry.task;
+    if (entry === undefined) return this.#add(task, isInFullSet, isWhole, traceparent);
+    const previousTask = entry.task;
     if (isWhole && !entry.isWhole) {
       entry.isWhole = true;
       this.#templates.use(task);
     }
     const { status, desired, isEvidence } = task;
-    entry.task = isWhole ? task : { ...known, status, desired, ...(isEvidence && { isEvidence }) };
+    entry.task = isWhole
+      ? task
+      : { ...previousTask, status, desired, ...(isEvidence && { isEvidence }) };
     // The leader may have lost a status that it once acknowledged, after a restore or `--force-new-cluster`. It is then reported again.
     const hasOtherHealth =
       entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
-    const isBehind =
+    const isLeaderBehind =
       isAdvance(status.state, entry.status.state) || lacksUnnamedVolumes(status, entry.status);
-    if (full && (isBehind || hasOtherHealth)) this.#ports.reporter.report(task.id, entry.status);
-    if (full && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
-    if (known.desired !== task.desired) this.#sendDesiredState(task);
+    if (isInFullSet && (isLeaderBehind || hasOtherHealth))
+      this.#ports.reporter.report(task.id, entry.status);
+    if (isInFullSet && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
+    if (previousTask.desired !== task.desired) this.#sendDesiredState(task);
   }
 
-  #add(task: Task, full: boolean, isWhole: boolean, traceparent?: string): void {
+  #add(task: Task, isInFullSet: boolean, isWhole: boolean, traceparent?: string): void {
     const { executor, hooks, scope } = this.#ports;
     const span = tracer.begin('run', traceparent, { task: task.id, name: taskName(task) });
     const controller = executor.controller(task, hooks, span?.traceparent);
@@ -220,7 +223,7 @@ export class Worker {
     const entry: Entry = { task, isWhole, controller, drain, tolerates, ...state };
     this.#entries.set(task.id, entry);
     if (isWhole) this.#templates.use(task);
-    if (full && isWhole) hooks.assigned(task, scope);
+    if (isInFullSet && isWhole) hooks.assigned(task, scope);
     if (!hasEndedOnNode(task)) this.#start(entry);
   }
 

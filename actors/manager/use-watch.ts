@@ -30,7 +30,7 @@ export class UseWatch implements RealUse {
   readonly #nodes = new SmoothedReports<NodeUse>();
   readonly #tasks = new SmoothedReports<Amounts>();
   /** Ends the subscriptions; empty without such services. */
-  #ends: readonly Unsubscribe[] = [];
+  #unsubscribes: readonly Unsubscribe[] = [];
 
   constructor(ports: UseWatchPorts) {
     this.#ports = ports;
@@ -39,12 +39,12 @@ export class UseWatch implements RealUse {
   /** Starts watching, and returns the function that stops it. */
   start(): Unsubscribe {
     const { replica } = this.#ports;
-    for (const service of replica.store.list('service')) this.#note(service.id, service);
+    for (const service of replica.store.list('service')) this.#trackService(service.id, service);
     const off = replica.watch((applied) => this.#observe(applied));
     return () => {
       off();
       this.#services.clear();
-      this.#listen();
+      this.#updateSubscriptions();
     };
   }
 
@@ -58,26 +58,26 @@ export class UseWatch implements RealUse {
 
   #observe(applied: readonly Applied[]): void {
     for (const { kind, id, after } of applied)
-      if (kind === 'service') this.#note(id, after);
+      if (kind === 'service') this.#trackService(id, after);
       else if (after !== undefined) continue;
       else if (kind === 'node') this.#nodes.delete(id);
       else if (kind === 'task') this.#tasks.delete(id);
   }
 
-  #note(id: string, service: Service | undefined): void {
+  #trackService(id: string, service: Service | undefined): void {
     if (service !== undefined && placementOf(service.spec.Labels) === 'use') this.#services.add(id);
     else this.#services.delete(id);
-    this.#listen();
+    this.#updateSubscriptions();
   }
 
   /** Subscribes to the nodes' reports when the first such service appears, and unsubscribes when the last one is gone. */
-  #listen(): void {
+  #updateSubscriptions(): void {
     const isNeeded = this.#services.size > 0;
-    if (isNeeded === this.#ends.length > 0) return;
-    for (const end of this.#ends) end();
+    if (isNeeded === this.#unsubscribes.length > 0) return;
+    for (const end of this.#unsubscribes) end();
     this.#nodes.clear();
     this.#tasks.clear();
-    this.#ends = isNeeded
+    this.#unsubscribes = isNeeded
       ? [
           watchLoads(this.#ports, (nodeId, { cpu, memory }) =>
             this.#receiveLoad(nodeId, Math.max(cpu, memory)),

@@ -79,12 +79,12 @@ export class NodeParts {
       onManager: (manager) => this.#setManager(manager),
       untilSession,
     });
-    this.#grow(managerParts(this.#manager));
+    this.#startChildren(managerParts(this.#manager));
   }
 
   addAgent(identity: NodeIdentity): void {
     if (!isManager(identity)) this.#options.emit({ type: 'part.placed', identity });
-    this.#grow({
+    this.#startChildren({
       renewal: this.#renewal(identity),
       agent: asyncChild((scope) => this.#runAgent(identity, scope)),
     });
@@ -113,7 +113,7 @@ export class NodeParts {
     }
   }
 
-  #grow(parts: Readonly<Partial<Record<ChildId, Part>>>): void {
+  #startChildren(parts: Readonly<Partial<Record<ChildId, Part>>>): void {
     this.#options.supervisor.startAll(childSpecsOf(trees.daemon, parts));
   }
 

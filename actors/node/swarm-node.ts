@@ -413,8 +413,8 @@ export class SwarmNode {
       return Promise.reject(daemonFault('Unavailable', dockerTexts.notManager));
     if (isLocked) return Promise.reject(daemonFault('Unavailable', dockerTexts.locked));
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
-    const held = this.#parts.blockedReason(this.#status);
-    if (held !== '') return Promise.reject(daemonFault('Unavailable', held));
+    const blockedReason = this.#parts.blockedReason(this.#status);
+    if (blockedReason !== '') return Promise.reject(daemonFault('Unavailable', blockedReason));
     // Just after the daemon's start, a request waits for as long as the manager may take to start, unless it has already failed.
     const { request, changing } = managerTimeoutMs;
     const startLeftMs = this.#startedAt + startTimeoutMs - this.#ports.clock.now();

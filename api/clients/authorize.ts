@@ -39,28 +39,34 @@ export async function authorizeRequest(
     requirePermission(client, operation, definition, { Name, Labels });
     return request;
   }
-  const word = String(request['id']);
+  const idOrName = String(request['id']);
   // With a `key`, the request is about a dispatched job, and its `id` is the name of the job's template.
   if ('key' in definition.request && request['key'] !== undefined) {
-    requirePermission(client, operation, definition, templateOf(await manager.read(), word), word);
+    requirePermission(
+      client,
+      operation,
+      definition,
+      templateOf(await manager.read(), idOrName),
+      idOrName,
+    );
     return request;
   }
   // The service may have just been created through another manager.
-  const found = serviceOf(manager.view(), word) ?? serviceOf(await manager.read(), word);
+  const found = serviceOf(manager.view(), idOrName) ?? serviceOf(await manager.read(), idOrName);
   // A client that dispatches jobs knows a job only by its ID. IDs cannot be guessed, so reporting a missing one reveals nothing.
-  const isJobId = definition.isForDispatchers && permission === 'service' && isId(word);
-  if (found === undefined && (mayLearnOfAbsence(client, word) || isJobId))
-    throw new Fault('NotFound', `service ${word} not found`);
+  const isJobId = definition.isForDispatchers && permission === 'service' && isId(idOrName);
+  if (found === undefined && (mayLearnOfAbsence(client, idOrName) || isJobId))
+    throw new Fault('NotFound', `service ${idOrName} not found`);
   requirePermission(client, operation, definition, found?.spec, found?.dispatch?.template);
   return found === undefined ? request : { ...request, id: found.id };
 }
 
 /** Returns the ID of a swarm network, or throws `NotFound`. Unlike Docker's API, it does not accept the engine's local networks. */
-function networkIdOf(view: View, word: string): string {
-  const [named] = view.where('network', 'name', word);
-  const found = view.get('network', word) ?? named;
+function networkIdOf(view: View, idOrName: string): string {
+  const [byName] = view.where('network', 'name', idOrName);
+  const found = view.get('network', idOrName) ?? byName;
   if (found !== undefined) return found.id;
-  throw new Fault('NotFound', `network ${word} not found`);
+  throw new Fault('NotFound', `network ${idOrName} not found`);
 }
 
 /** Returns a job template's name and labels. If the template was removed, one of its jobs supplies the labels, and so the stack. */
@@ -70,7 +76,7 @@ function templateOf(view: View, Name: string): Pick<Service['spec'], 'Name' | 'L
 }
 
 /** Finds a service by its full ID or its exact name. */
-function serviceOf(view: View, word: string): Service | undefined {
-  const named = view.serviceByName(word);
-  return view.service(word) ?? (named?.spec.Name === word ? named : undefined);
+function serviceOf(view: View, idOrName: string): Service | undefined {
+  const byName = view.serviceByName(idOrName);
+  return view.service(idOrName) ?? (byName?.spec.Name === idOrName ? byName : undefined);
 }

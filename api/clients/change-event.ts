@@ -214,8 +214,8 @@ function nodeEvent(change: AppliedTo<'node'>, isCommanded: boolean): BusEvent | 
     ...(before && before.role !== node.role && { previousRole: before.role }),
     ...(before && before.spec.Role !== node.spec.Role && { desiredRole: node.spec.Role }),
   };
-  const isMoved = before !== undefined && before.status.state !== after?.status.state;
-  const action = after !== undefined && isMoved ? after.status.state : lifecycle(change);
+  const hasStateChanged = before !== undefined && before.status.state !== after?.status.state;
+  const action = after !== undefined && hasStateChanged ? after.status.state : lifecycle(change);
   return { kind: 'node', action, name: id, data };
 }
 
@@ -255,10 +255,10 @@ function volumeEvent(
 ): BusEvent | undefined {
   const event = (action: ActionOf<'volume'>, data: object = {}): BusEvent =>
     namedEvent('volume', id, action, data);
-  const left = after?.copies.find(
+  const abandonedCopy = after?.copies.find(
     ({ nodeId, leftBy }) => leftBy && copyOn(before, nodeId)?.leftBy !== leftBy,
   );
-  if (left) return event('abandoned', { node: left.nodeId });
+  if (abandonedCopy) return event('abandoned', { node: abandonedCopy.nodeId });
   if (before?.transfer && !after?.transfer) {
     const error = after?.lastTransfer?.error?.slice(0, limits.clientEventTextMax);
     return event(

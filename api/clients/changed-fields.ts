@@ -3,7 +3,7 @@ import { isRecord, sameData } from '../../domain/common/same-data.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 
 /** Spec fields that only group others. A change inside them is listed by the inner name, such as `Image`. */
-const containers: ReadonlySet<string> = new Set(['TaskTemplate', 'ContainerSpec']);
+const groupingFields: ReadonlySet<string> = new Set(['TaskTemplate', 'ContainerSpec']);
 const namesMax = 20;
 
 /** Returns the names of the spec fields that an update changed. Values are left out, because they may be secret. */
@@ -24,7 +24,7 @@ export function* differingFields(before: unknown, after: unknown): Iterable<stri
   if (before === after || !isRecord(before) || !isRecord(after)) return;
   for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
     const [from, to] = [before[name], after[name]];
-    if (containers.has(name)) yield* differingFields(from, to);
+    if (groupingFields.has(name)) yield* differingFields(from, to);
     else if (!sameData(from, to)) yield name;
   }
 }

@@ -23,14 +23,14 @@ export async function watchConsumers(
     await tick(clock, everyMs, scope);
     for (const lease of manager.isLeading() ? [...manager.view().list('lease')] : [])
       if (!scope.aborted)
-        await check(options, missed, lease).catch((error: unknown) =>
+        await updateStalledMark(options, missed, lease).catch((error: unknown) =>
           log('consumer_not_checked', { consumer: lease.name, error: errorText(error) }),
         );
   }
 }
 
 /** Updates one consumer's stalled mark in the state log. It writes only when the consumer becomes stalled or recovers. */
-async function check(
+async function updateStalledMark(
   { manager, wallNow }: ClientFrontOptions,
   missed: MissedEvents,
   { client: id, name, consumer }: Lease,

@@ -71,22 +71,22 @@ function requestSchema(name: string, definition: Definition): object {
 }
 
 const requests = () =>
-  [...busOperations].map(([name, wanted]) => ({
+  [...busOperations].map(([name, definition]) => ({
     name,
     channel: {
       address: subjects.client('{client}', name),
       parameters: parameters({ client: 'the client’s ID' }),
       messages: {
         request: {
-          summary: wanted.summary,
-          payload: requestSchema(name, wanted),
-          'x-result': jsonSchemaOf(wanted.response),
+          summary: definition.summary,
+          payload: requestSchema(name, definition),
+          'x-result': jsonSchemaOf(definition.response),
         },
       },
     },
     operation: {
       action: 'receive',
-      summary: wanted.summary,
+      summary: definition.summary,
       channel: ref('channels', name),
       reply: {
         address: { location: '$message.header#/reply' },

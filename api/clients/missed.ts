@@ -78,8 +78,8 @@ export class MissedEvents {
 
   /** Returns this manager's page, unless it has a gap (`isWhole` is false): another manager may still have the older events. */
   async #page(client: Client, request: MissedRequest): Promise<PastPage> {
-    const own = await this.#localPage(client, request);
-    return own.isWhole ? own : this.#bestPageOfManagers(own, client, request);
+    const localPage = await this.#localPage(client, request);
+    return localPage.isWhole ? localPage : this.#bestPageOfManagers(localPage, client, request);
   }
 
   /**
@@ -87,30 +87,30 @@ export class MissedEvents {
    * rather than report a gap while a reachable manager, which may have the events, has not responded.
    */
   async #bestPageOfManagers(
-    own: PastPage,
+    localPage: PastPage,
     client: Client,
     request: MissedRequest,
   ): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
     const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
     const body = { client: client.id, allow: client.spec.Allow, asked: request };
-    const known = [own];
+    const pagesWithGaps = [localPage];
     const silent: Node[] = [];
     /** Rejects unless the manager has a page without a gap, so that `Promise.any` goes on waiting for the others. */
-    const whole = async (other: Node): Promise<PastPage> => {
+    const requestWholePage = async (other: Node): Promise<PastPage> => {
       const response = await bus
         .request(subjects.manager(other.id, 'missed'), body, managerTimeoutMs)
         .catch(() => {
           silent.push(other);
         });
       if (isPastPage(response) && response.isWhole) return response;
-      if (isPastPage(response)) known.push(response);
+      if (isPastPage(response)) pagesWithGaps.push(response);
       throw new Error('incomplete');
     };
-    return Promise.any(others.map(whole)).catch(() => {
+    return Promise.any(others.map(requestWholePage)).catch(() => {
       if (silent.some(({ manager: place }) => place?.reachability === 'reachable'))
         throw new Fault('Unavailable', 'a manager that may have older events has not responded');
-      return known.toSorted(byFirstEventTime)[0] ?? own;
+      return pagesWithGaps.toSorted(byFirstEventTime)[0] ?? localPage;
     });
   }
 
@@ -136,12 +136,14 @@ export class MissedEvents {
     let isWhole = true;
     for (;;) {
       const isRecent = this.#feed.hasEventsAfter(place);
-      const old = isRecent ? undefined : await archive.read(place, limits.clientEventsPerResponse);
-      if (old === undefined)
+      const archived = isRecent
+        ? undefined
+        : await archive.read(place, limits.clientEventsPerResponse);
+      if (archived === undefined)
         return toPastPage(this.#feed.after(place, accepts), isWhole && isRecent);
-      isWhole &&= old.isWhole;
-      place = old.next;
-      const events = old.items.filter(accepts);
+      isWhole &&= archived.isWhole;
+      place = archived.next;
+      const events = archived.items.filter(accepts);
       if (events.length > 0 || clock.now() > end)
         return toPastPage({ events, next: place, isMore: true }, isWhole);
     }

@@ -222,9 +222,10 @@ export class ClientRequests {
     const definition = definitionNamed(name);
     const { request, warnings } = readRequest(name, definition, 'bus', body);
     const key = changesSwarm(definition) ? keyOf(id, name, body) : undefined;
-    const done = key === undefined ? undefined : view.get('request', key);
+    const alreadyApplied = key === undefined ? undefined : view.get('request', key);
     // A repeated request skips the permission check, because its first run may have removed the object.
-    if (done !== undefined) return { result: { ID: done.objectId }, index: view.index };
+    if (alreadyApplied !== undefined)
+      return { result: { ID: alreadyApplied.objectId }, index: view.index };
     const { idempotencyKey: _, ...authorized } = await authorizeRequest(
       manager,
       client,
@@ -355,10 +356,10 @@ function filtersOf(name: string, { filters = {} }: ListFields): Filters {
 /** Returns the requested fields of a list's objects, and the next page's cursor. Throws `ResourceExhausted` if they exceed a message. */
 function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): OperationResponse {
   const objects: Readonly<Record<string, unknown>>[] = [];
-  let left = limits.serverPayloadBytesMax;
+  let bytesLeft = limits.serverPayloadBytesMax;
   for (const item of items) {
-    left -= JSON.stringify(item).length;
-    if (left < 0)
+    bytesLeft -= JSON.stringify(item).length;
+    if (bytesLeft < 0)
       throw new Fault(
         'ResourceExhausted',
         `the response exceeds ${limits.serverPayloadBytesMax} bytes: request less, with "limit" or "filters"`,
@@ -385,8 +386,8 @@ function keyOf(client: string, name: string, request: Given): string | undefined
 }
 
 function definitionNamed(name: string): Definition {
-  const wanted = busOperations.get(name);
-  if (wanted !== undefined) return wanted;
+  const definition = busOperations.get(name);
+  if (definition !== undefined) return definition;
   const all = [...busOperations.keys()].join(', ');
   throw new Fault('Unimplemented', `unknown operation "${name.slice(0, 100)}"; valid: ${all}`);
 }

@@ -52,7 +52,7 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     cutOff,
   });
   const discoveryRequests = new TokenBucket(discoveryRate, now());
-  const ends = [
+  const cleanups = [
     () => scope.abort(),
     () => consumers.stop(),
     // This lets the HTTP routes, such as the dashboard's, read this manager's event history.
@@ -88,6 +88,6 @@ export function serveClients(options: ClientFrontOptions): Unsubscribe {
     }),
   ];
   return () => {
-    for (const end of ends) end();
+    for (const end of cleanups) end();
   };
 }

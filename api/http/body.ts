@@ -67,10 +67,10 @@ export function fieldsByName(json: unknown): ReadonlyMap<string, unknown> {
 }
 
 /** Bodies that are being received. */
-const open = new Set<Incoming>();
+const openBodies = new Set<Incoming>();
 let heldBytes = 0;
 /** Rate limit for large bodies. Without it, one client could keep the daemon busy with reading and garbage collection. */
-const large = new TokenBucket(
+const largeBodyRate = new TokenBucket(
   { burst: limits.largeBodiesBurstBytes, perS: limits.largeBodiesBytesPerS },
   performance.now(),
 );
@@ -108,7 +108,7 @@ class Incoming {
 
   constructor(done: (error?: Error) => void) {
     this.#done = done;
-    open.add(this);
+    openBodies.add(this);
   }
 
   get size(): number {
@@ -125,7 +125,7 @@ class Incoming {
       return;
     }
     const excessBytes = Math.min(chunk.length, size - limits.requestBodySmallBytes);
-    if (excessBytes > 0 && !large.spend(excessBytes, performance.now())) {
+    if (excessBytes > 0 && !largeBodyRate.spend(excessBytes, performance.now())) {
       this.end(tooFast());
       return;
     }
@@ -136,7 +136,7 @@ class Incoming {
   }
 
   end(error?: Error): void {
-    if (!open.delete(this)) return;
+    if (!openBodies.delete(this)) return;
     heldBytes -= this.#buffer.length;
     this.#done(error);
   }
@@ -151,7 +151,7 @@ class Incoming {
 }
 
 const largest = (): Incoming =>
-  [...open].reduce((most, one) => (one.size > most.size ? one : most));
+  [...openBodies].reduce((most, one) => (one.size > most.size ? one : most));
 
 const tooMany = (): HttpError =>
   new HttpError(

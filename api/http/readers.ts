@@ -33,20 +33,20 @@ export class Readers {
 
   /** Writes data and reports whether the client keeps up. If all clients together are too far behind, the slowest is disconnected. */
   write(res: ServerResponse, data: Uint8Array | string): boolean {
-    const size = this.#hold(res, data);
+    const size = this.#countUnread(res, data);
     const keepsUp = res.write(data, () => this.#add(res, -size));
     this.#disconnectSlowest();
     return keepsUp;
   }
 
   end(res: ServerResponse, data: string): void {
-    this.#hold(res, data);
+    this.#countUnread(res, data);
     res.end(data);
     this.#disconnectSlowest();
   }
 
   /** Counts data as unread by this client, and returns the bytes counted. */
-  #hold(res: ServerResponse, data: Uint8Array | string): number {
+  #countUnread(res: ServerResponse, data: Uint8Array | string): number {
     const size = typeof data === 'string' ? Buffer.byteLength(data) : data.length;
     if (res.destroyed) return 0;
     if (!this.#unread.has(res)) {

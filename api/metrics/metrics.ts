@@ -51,7 +51,7 @@ export class Metrics {
    * Returns the metrics text for one scrape.
    * @param isOpenMetrics whether to use OpenMetrics' format instead of Prometheus' own
    */
-  async render(input: GaugeInput, isOpen: boolean): Promise<MetricsText> {
+  async render(input: GaugeInput, isOpenMetrics: boolean): Promise<MetricsText> {
     const gaugeRegistry = new Registry();
     for (const [name, { help, of }] of Object.entries(gauges)) {
       const series = of(input);
@@ -61,7 +61,7 @@ export class Metrics {
       for (const [value, labels = {}] of series) gauge.set(labels, value);
     }
     const all = Registry.merge([this.#processRegistry, gaugeRegistry]);
-    if (isOpen) all.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
+    if (isOpenMetrics) all.setContentType(Registry.OPENMETRICS_CONTENT_TYPE as never);
     return { type: all.contentType, text: await all.metrics() };
   }
 }

@@ -17,12 +17,14 @@ const reachabilities = ['unknown', 'reachable', 'unreachable'];
 const updateStates = ['updating', 'paused', 'rollback_started', 'rollback_paused'];
 
 function countBy<T>(
-  words: readonly string[],
+  labelValues: readonly string[],
   items: Iterable<T>,
-  wordOf: (item: T) => string | undefined,
+  labelValueOf: (item: T) => string | undefined,
 ): Counts {
-  const groups = Map.groupBy(items, wordOf);
-  return Object.fromEntries(words.map((word) => [word, groups.get(word)?.length ?? 0]));
+  const groups = Map.groupBy(items, labelValueOf);
+  return Object.fromEntries(
+    labelValues.map((labelValue) => [labelValue, groups.get(labelValue)?.length ?? 0]),
+  );
 }
 
 type Volume = ReturnType<typeof localVolumeView>;

@@ -20,23 +20,23 @@ const entriesOf = (json: unknown): readonly (readonly [string, unknown])[] =>
   Object.entries((json ?? {}) as object);
 
 /** Returns the client's endpoint settings for one network, with the addresses that the swarm assigned, if any. */
-function endpointWith(own: unknown, given: ChosenEndpoint | undefined): Fields {
-  if (given === undefined) return lowered(own);
-  const { address, ipv6, mac } = given;
+function endpointWith(settings: unknown, assigned: ChosenEndpoint | undefined): Fields {
+  if (assigned === undefined) return lowered(settings);
+  const { address, ipv6, mac } = assigned;
   const ipamconfig = { IPv4Address: address, ...(ipv6 !== undefined && { IPv6Address: ipv6 }) };
-  return { ...lowered(own), ipamconfig, ...(mac !== undefined && { macaddress: mac }) };
+  return { ...lowered(settings), ipamconfig, ...(mac !== undefined && { macaddress: mac }) };
 }
 
 /** Returns the IP addresses that an endpoint's settings request, separated by a space, or '' for any address. */
-function addressIn(own: unknown): string {
-  const { ipv4address, ipv6address } = lowered(lowered(own)['ipamconfig']);
+function addressIn(settings: unknown): string {
+  const { ipv4address, ipv6address } = lowered(lowered(settings)['ipamconfig']);
   const wanted = [ipv4address, ipv6address].filter((one) => typeof one === 'string' && one !== '');
   return wanted.join(' ');
 }
 
 /** Reports whether a reference means this network: its name, a prefix of its swarm ID, or its ID in this node's engine (`here`). */
-const refersTo = (word: string, { id, name, here }: KnownNetwork): boolean =>
-  word === name || (word !== '' && id.startsWith(word)) || here?.Id === word;
+const refersTo = (reference: string, { id, name, here }: KnownNetwork): boolean =>
+  reference === name || (reference !== '' && id.startsWith(reference)) || here?.Id === reference;
 
 /** Returns the networks of a create request with their settings. A connect request has a single `endpointconfig` instead. */
 const endpointsIn = (body: unknown): readonly (readonly [string, unknown])[] =>
@@ -50,15 +50,17 @@ export const addressesIn = (
   const { endpointconfig } = lowered(body);
   const given = endpointsIn(body);
   return networks.map((network) =>
-    addressIn(endpointconfig ?? given.find(([word]) => refersTo(word, network))?.[1]),
+    addressIn(endpointconfig ?? given.find(([reference]) => refersTo(reference, network))?.[1]),
   );
 };
 
 /** Returns the network aliases that the request body specifies, over all of its networks. */
 export function aliasesIn(body: unknown): readonly string[] {
   const { endpointconfig } = lowered(body);
-  const endpoints = endpointsIn(body).map(([, own]) => own);
-  const aliases = [...endpoints, endpointconfig].flatMap((own) => lowered(own)['aliases'] ?? []);
+  const endpoints = endpointsIn(body).map(([, settings]) => settings);
+  const aliases = [...endpoints, endpointconfig].flatMap(
+    (settings) => lowered(settings)['aliases'] ?? [],
+  );
   return [...new Set(aliases.filter((alias) => typeof alias === 'string'))];
 }
 
@@ -101,19 +103,21 @@ export function createContainerBody(
   const host = lowered(fields['hostconfig']);
   // The endpoints are keyed by the engine's network names, in the order of `networks`, so a reference maps to such a name by its position.
   const names = Object.keys(place.endpoints);
-  const nameOf = (word: string): string =>
-    names[networks.findIndex((network) => refersTo(word, network))] ?? word;
-  const endpoints = new Map(endpointsIn(body).map(([word, own]) => [nameOf(word), own]));
+  const nameOf = (reference: string): string =>
+    names[networks.findIndex((network) => refersTo(reference, network))] ?? reference;
+  const endpoints = new Map(
+    endpointsIn(body).map(([reference, settings]) => [nameOf(reference), settings]),
+  );
   for (const [name, endpoint] of Object.entries(place.endpoints))
     endpoints.set(name, endpointWith(endpoints.get(name), endpoint));
   const { dns = [], networkmode: mode } = host;
   const { engineDns } = place;
-  const given = Object.values(place.endpoints);
-  const [first] = given;
+  const assigned = Object.values(place.endpoints);
+  const [first] = assigned;
   const [gateway = '', ...servers] = engineDns?.servers ?? [];
   const labels = {
     // Where the engine assigns the addresses, only this label links the container to its attachment.
-    ...(given.includes(undefined) && { [attachmentLabel]: place.id }),
+    ...(assigned.includes(undefined) && { [attachmentLabel]: place.id }),
     ...(ownServersAmong(servers, gateway).length > 0 && { [dnsGatewayLabel]: gateway }),
   };
   return {

@@ -11,31 +11,35 @@ const ofEngine = /^(?:|default|bridge|host|none|container:.*)$/s;
 /** Returns the swarm networks among these names or IDs. Unknown names are left to the engine, which reports them at container start. */
 export async function clusterNetworksAmong(
   deps: Deps,
-  words: readonly string[],
+  references: readonly string[],
 ): Promise<readonly KnownNetwork[]> {
-  const requested = [...new Set(words)].filter((word) => !ofEngine.test(word));
+  const requested = [...new Set(references)].filter((reference) => !ofEngine.test(reference));
   if (requested.length === 0) return [];
-  const own = (await engineNetworks(deps.engine)).filter((one) => clusterIdOf(one) === undefined);
+  const localNetworks = (await engineNetworks(deps.engine)).filter(
+    (one) => clusterIdOf(one) === undefined,
+  );
   const others = requested.filter(
-    (word) => !own.some(({ Id, Name }) => word === Name || word === Id),
+    (reference) => !localNetworks.some(({ Id, Name }) => reference === Name || reference === Id),
   );
   if (others.length === 0) return [];
   const known = await knownNetworks(deps);
   const { manager } = deps.swarm.local();
   // A worker knows only the swarm networks that its containers use, so it assumes that an unknown name is one, and the leader decides.
-  const unknown = (name: string): readonly KnownNetwork[] =>
+  const assumedSwarmNetwork = (name: string): readonly KnownNetwork[] =>
     manager ? [] : [{ id: name, name, isOfCluster: true }];
-  const found = new Set(others.flatMap((word) => known.find(word) ?? unknown(word)));
+  const found = new Set(
+    others.flatMap((reference) => known.find(reference) ?? assumedSwarmNetwork(reference)),
+  );
   return [...found].filter(({ isOfCluster }) => isOfCluster);
 }
 
 /** Throws Docker's error if one of the networks is not attachable. `before` is a prefix for the message. */
 export function requireAttachable(networks: readonly KnownNetwork[], before = ''): void {
-  const closed = networks.find((network) => !isAttachable(network));
-  if (closed !== undefined)
+  const unattachable = networks.find((network) => !isAttachable(network));
+  if (unattachable !== undefined)
     throw new HttpError(
       403,
-      `${before}Could not attach to network ${closed.name}: rpc error: code = PermissionDenied desc = network ${closed.name} not manually attachable`,
+      `${before}Could not attach to network ${unattachable.name}: rpc error: code = PermissionDenied desc = network ${unattachable.name} not manually attachable`,
     );
 }
 

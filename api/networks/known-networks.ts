@@ -23,7 +23,7 @@ export interface KnownNetwork {
 }
 
 /** The errors with which loading the swarm's networks or the engine's has failed. */
-interface Missing {
+interface LoadErrors {
   readonly swarm?: unknown;
   readonly local?: unknown;
 }
@@ -31,39 +31,41 @@ interface Missing {
 /** The networks of the cluster and those of this node's engine, merged. */
 export class KnownNetworks {
   readonly all: readonly KnownNetwork[];
-  readonly #missing: Missing;
+  readonly #loadErrors: LoadErrors;
 
-  constructor(all: readonly KnownNetwork[], missing: Missing) {
+  constructor(all: readonly KnownNetwork[], missing: LoadErrors) {
     this.all = all;
-    this.#missing = missing;
+    this.#loadErrors = missing;
   }
 
   /**
    * Finds a network by exact ID, else by name, else by ID prefix. Throws if several match, or if none matches and a source that might have
    * it is unavailable.
    */
-  find(word: string, scope = ''): KnownNetwork | undefined {
+  find(reference: string, scope = ''): KnownNetwork | undefined {
     const inScope = scope === '' ? this.all : this.all.filter((one) => scopeOf(one) === scope);
     const found =
-      inScope.find(({ id, here }) => id === word || here?.Id === word) ??
-      (word === '' ? undefined : pick('network', word, inScope, ({ name }) => name === word));
-    const { swarm, local } = this.#missing;
+      inScope.find(({ id, here }) => id === reference || here?.Id === reference) ??
+      (reference === ''
+        ? undefined
+        : pick('network', reference, inScope, ({ name }) => name === reference));
+    const { swarm, local } = this.#loadErrors;
     const missing = scope === 'swarm' ? swarm : (swarm ?? local);
     if (found === undefined && missing !== undefined) throw missing;
     return found;
   }
 
   get lacksState(): boolean {
-    return this.#missing.swarm !== undefined;
+    return this.#loadErrors.swarm !== undefined;
   }
 
   /** Throws if this manager could not read the state. Clients such as Traefik would take the missing networks as removed. */
   requireState(): void {
-    if (this.lacksState) throw this.#missing.swarm;
+    if (this.lacksState) throw this.#loadErrors.swarm;
   }
 
-  get(word: string, scope?: string): KnownNetwork {
-    return required('network', word, this.find(word, scope));
+  get(reference: string, scope?: string): KnownNetwork {
+    return required('network', reference, this.find(reference, scope));
   }
 }
 
@@ -77,20 +79,20 @@ export async function knownNetworks({
   swarm,
   engine,
 }: Pick<Deps, 'swarm' | 'engine'>): Promise<KnownNetworks> {
-  const [state, own] = await Promise.allSettled([
+  const [state, engineResult] = await Promise.allSettled([
     swarm.local().manager ? swarm.read({ failFast: true }) : undefined,
     engineNetworks(engine),
   ]);
   const view = state.status === 'fulfilled' ? state.value : undefined;
-  if (own.status === 'rejected' && view === undefined) throw own.reason;
-  const here = own.status === 'fulfilled' ? own.value : [];
+  if (engineResult.status === 'rejected' && view === undefined) throw engineResult.reason;
+  const here = engineResult.status === 'fulfilled' ? engineResult.value : [];
   const standIns = standInsOf(here);
   const ofCluster =
     view === undefined ? [...standIns].map(standIn) : storedNetworks(view, standIns);
   const ofEngine = here.filter((network) => clusterIdOf(network) === undefined).map(ownNetwork);
   return new KnownNetworks([...ofCluster, ...ofEngine], {
     ...(state.status === 'rejected' && { swarm: state.reason as unknown }),
-    ...(own.status === 'rejected' && { local: own.reason as unknown }),
+    ...(engineResult.status === 'rejected' && { local: engineResult.reason as unknown }),
   });
 }
 

@@ -27,7 +27,7 @@ export async function withResolvedNetworks(
   const requested = [Networks, TaskTemplate?.Networks].flat();
   if (!requested.some(needsResolving) || !deps.swarm.local().manager) return spec;
   const known = await knownNetworks(deps);
-  const found = (networks: unknown): unknown =>
+  const resolveAll = (networks: unknown): unknown =>
     Array.isArray(networks)
       ? networks.map((network: unknown) =>
           needsResolving(network) && !planned.includes(network.Target)
@@ -37,9 +37,9 @@ export async function withResolvedNetworks(
       : networks;
   return {
     ...spec,
-    ...(Networks !== undefined && { Networks: found(Networks) }),
+    ...(Networks !== undefined && { Networks: resolveAll(Networks) }),
     ...(TaskTemplate?.Networks !== undefined && {
-      TaskTemplate: { ...TaskTemplate, Networks: found(TaskTemplate.Networks) },
+      TaskTemplate: { ...TaskTemplate, Networks: resolveAll(TaskTemplate.Networks) },
     }),
   };
 }
@@ -49,8 +49,8 @@ function needsResolving(network: unknown): network is { readonly Target: string 
   return typeof target === 'string' && !predefinedNetworks.has(target);
 }
 
-function targetOf(known: KnownNetworks, word: string): string {
-  const { id, name, isOfCluster } = known.get(word);
+function targetOf(known: KnownNetworks, reference: string): string {
+  const { id, name, isOfCluster } = known.get(reference);
   if (isOfCluster) return id;
   if (predefinedNetworks.has(name)) return name;
   if (name === 'none')

@@ -84,18 +84,18 @@ const clientView = (view: View, client: Client): ResponseOf<'client.list'>[numbe
   ...(view.service(client.id) && { IsService: true }),
 });
 
-function get(view: View, word: string): Client {
-  const named = ({ spec }: Client): boolean => spec.Name === word;
+function get(view: View, nameOrId: string): Client {
+  const named = ({ spec }: Client): boolean => spec.Name === nameOrId;
   return required(
     'client',
-    word,
-    ownerOf(view, word) ?? pick('client', word, allClients(view), named),
+    nameOrId,
+    ownerOf(view, nameOrId) ?? pick('client', nameOrId, allClients(view), named),
   );
 }
 
 /** Finds a registered client by ID or name. Throws for a service that acts as a client, because its nodes manage its credentials. */
-function getStandaloneClient(view: View, word: string): Client {
-  const client = get(view, word);
+function getStandaloneClient(view: View, nameOrId: string): Client {
+  const client = get(view, nameOrId);
   if (view.service(client.id) === undefined) return client;
   throw new Fault(
     'FailedPrecondition',

@@ -43,20 +43,20 @@ export const maintenanceHandlers: Handlers = {
   async 'node.dependents'({ swarm, wallNow }, request) {
     const view = await swarm.read();
     const { id, status } = getNode(view, request.id);
-    const present = (await swarm.inventories()).get(id);
-    if (present === undefined && status.state === 'ready')
+    const volumesOnNode = (await swarm.inventories()).get(id);
+    if (volumesOnNode === undefined && status.state === 'ready')
       throw daemonFault('Unavailable', `node ${request.id} does not list its volumes`);
     // Tenants are the services that run on the node, or that their constraints confine to it.
     const tenants = tenantsOf(view, id);
     // A replicated database or similar service may need its members on this node for its quorum.
-    const ofMembers = obstacleOn(view, id, wallNow());
-    const Obstacle = ofMembers ?? pausedUpdateAmong(view, tenants);
+    const quorumObstacle = obstacleOn(view, id, wallNow());
+    const Obstacle = quorumObstacle ?? pausedUpdateAmong(view, tenants);
     const Warnings = warningsOn(view, id, wallNow());
     const PinnedPaths = pinnedPathsOn(view, id);
     return {
       ...(PinnedPaths.length > 0 && { PinnedPaths }),
       ...(Obstacle && { Obstacle }),
-      ...(ofMembers && { LacksMember: true }),
+      ...(quorumObstacle && { LacksMember: true }),
       ...(Warnings.length > 0 && { Warnings }),
       Services: tenants.map(({ service, tasks, kind }) => ({
         Name: service.spec.Name,
@@ -65,7 +65,7 @@ export const maintenanceHandlers: Handlers = {
         ...(hasBoundData(view, service) && { HasData: true }),
       })),
       Volumes: volumesOn(view, id),
-      Unmovable: unmovableData(view, id, present ?? new Map()).map(({ name, reason }) => ({
+      Unmovable: unmovableData(view, id, volumesOnNode ?? new Map()).map(({ name, reason }) => ({
         Name: name,
         Reason: reason,
       })),

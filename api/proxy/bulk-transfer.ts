@@ -58,8 +58,11 @@ class BulkTransfer {
     // The sockets and their pumps, which copy data from one to the other, refer to each other, so the pumps get the sockets lazily.
     const toEngine = (): Socket => this.#toEngine;
     const toClient = (): Socket => this.#toClient;
-    const away = (): unknown => engine.unavailableError();
-    const onResponse = this.#guard((data, sent) => this.#takeResponse(data, sent), away);
+    const engineUnavailable = (): unknown => engine.unavailableError();
+    const onResponse = this.#guard(
+      (data, sent) => this.#takeResponse(data, sent),
+      engineUnavailable,
+    );
     const onBody = this.#guard(bodyWriter(req, toEngine), (error) => error);
     const body = pump(toClient, toEngine, onBody);
     this.#send = body.send;

@@ -58,11 +58,11 @@ export async function takeOver(
   const target = parseTarget(req.url ?? '');
   if (target.kind !== 'ok')
     return writeError(client, new HttpError(400, 'malformed request target'));
-  const { path: plain } = splitVersion(target.path);
+  const { path: unversionedPath } = splitVersion(target.path);
   let place = { engine: deps.engine, path: target.raw };
   try {
-    if (forwardPath.test(plain)) return await forwardToTask(deps, target, client, head);
-    if (mayReferToTask(plain)) place = await containerPlace(deps, target);
+    if (forwardPath.test(unversionedPath)) return await forwardToTask(deps, target, client, head);
+    if (mayReferToTask(unversionedPath)) place = await containerPlace(deps, target);
   } catch (error) {
     return writeError(client, error);
   }
@@ -73,9 +73,9 @@ export async function takeOver(
   // A stream that is cut, as by a lost tunnel to another node, is recorded, so that the client's request for the exit code fails.
   const beginStream = (): StreamWatch => ({
     isEndGenuine: () => !(engine instanceof RemoteEngine) || engine.isOutputComplete(),
-    onEnd: deps.cutStreams.begin(plain),
+    onEnd: deps.cutStreams.begin(unversionedPath),
   });
-  if (isBulk(req, plain)) forwardBulk(engine, req, path, client, first, writeError);
+  if (isBulk(req, unversionedPath)) forwardBulk(engine, req, path, client, first, writeError);
   else hijack(place, req, client, first, beginStream);
 }
 

@@ -28,8 +28,8 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   const [path = '', query] = raw.split('?');
   const params = new URLSearchParams(query);
   const filters = await withEngineNetworks(deps, params.get('filters') ?? '');
-  const wanted = isTaskFilterValue(filters);
-  if (wanted === undefined) {
+  const wantsTasks = isTaskFilterValue(filters);
+  if (wantsTasks === undefined) {
     if (params.has('filters')) params.set('filters', filters);
     return passThrough(
       deps,
@@ -48,7 +48,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
     `${path}?${params.toString()}`,
     signal,
   )) as Container[];
-  const found = containers.filter(({ Labels }) => taskLabel in (Labels ?? {}) === wanted);
+  const found = containers.filter(({ Labels }) => taskLabel in (Labels ?? {}) === wantsTasks);
   return ok(await containersWithClusterIds(deps.engine, limit > 0 ? found.slice(0, limit) : found));
 }
 
@@ -95,7 +95,7 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
   const { req, raw, version } = call;
   if (deps.swarm.local().state === 'inactive') return passThrough(deps, call);
   const body = await readRequestBody(req);
-  const networks = await clusterNetworksAmong(deps, networkWords(body));
+  const networks = await clusterNetworksAmong(deps, networkReferencesIn(body));
   if (networks.length === 0) return passThrough(deps, call, body);
   requireAttachable(networks, startFailure);
   const json = parseJson(body);
@@ -110,15 +110,15 @@ async function create(deps: Deps, call: RouteCall): Promise<undefined> {
       if (error instanceof Fault && error.code === 'NotFound') return undefined;
       throw error;
     });
-  const whole =
+  const rewrittenBody =
     place && Buffer.from(JSON.stringify(createContainerBody(json, version, networks, place)));
-  return passThrough(deps, call, whole ?? body);
+  return passThrough(deps, call, rewrittenBody ?? body);
 }
 
 /** The prefix of Docker's error for a network that is not attachable, which Docker detects when the container starts. */
 const startFailure = 'failed to set up container networking: ';
 
-function networkWords(body: Buffer): readonly string[] {
+function networkReferencesIn(body: Buffer): readonly string[] {
   const fields = fieldsOfBody(body);
   const mode = fieldsByName(fields.get('hostconfig')).get('networkmode');
   const endpoints = fieldsByName(fields.get('networkingconfig')).get('endpointsconfig');

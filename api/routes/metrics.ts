@@ -19,19 +19,19 @@ export function metricsRoutes({ swarm, identity, wallNow }: Deps, ports: Metrics
     boolean,
     { readonly at: number; readonly response: Promise<MetricsText> }
   >();
-  const cachedResponse = (isOpen: boolean): Promise<MetricsText> => {
-    const last = responses.get(isOpen);
+  const cachedResponse = (isOpenMetrics: boolean): Promise<MetricsText> => {
+    const last = responses.get(isOpenMetrics);
     if (last !== undefined && Math.abs(wallNow() - last.at) < freshMs) return last.response;
     const response = Promise.all([load(), gaugeInput(swarm, ports, wallNow())]).then(
-      ([of, input]) => of.render(input, isOpen),
+      ([of, input]) => of.render(input, isOpenMetrics),
     );
-    responses.set(isOpen, { at: wallNow(), response });
+    responses.set(isOpenMetrics, { at: wallNow(), response });
     return response;
   };
   return {
     'GET /metrics': async ({ req, res }) => {
-      const isOpen = req.headers.accept?.includes('application/openmetrics-text') === true;
-      const { type, text } = await cachedResponse(isOpen);
+      const isOpenMetrics = req.headers.accept?.includes('application/openmetrics-text') === true;
+      const { type, text } = await cachedResponse(isOpenMetrics);
       res.writeHead(200, { ...identity.headers, 'Content-Type': type }).end(text);
       return undefined;
     },

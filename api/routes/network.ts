@@ -196,8 +196,8 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   }
   await requireFreeName(deps, fields.get('name'), isForCluster);
   const driver = fields.get('driver') ?? '';
-  const isPlugins = typeof driver === 'string' && !engineDrivers.has(driver);
-  if (isPlugins && state === 'active' && fields.get('configonly') !== true)
+  const isPluginDriver = typeof driver === 'string' && !engineDrivers.has(driver);
+  if (isPluginDriver && state === 'active' && fields.get('configonly') !== true)
     return createByPlugin(deps, call, driver, body);
   return passThrough(deps, call, body);
 }
@@ -380,6 +380,6 @@ async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
     return passThrough(deps, here === undefined ? call : to(here.Id));
   // The network has a stand-in for each of several subnets, so the request must name the one that the container is on.
   const json = await readJson(req);
-  const own = connectedNetworkName(await containerIn(deps, json), network) ?? network.name;
-  return passThrough(deps, to(encodeURIComponent(own)), Buffer.from(JSON.stringify(json)));
+  const standInName = connectedNetworkName(await containerIn(deps, json), network) ?? network.name;
+  return passThrough(deps, to(encodeURIComponent(standInName)), Buffer.from(JSON.stringify(json)));
 }

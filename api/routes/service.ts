@@ -117,8 +117,8 @@ export async function withImages(
   const { warnings = [], ...images } = await resolveSpecImages(deps, spec, service?.spec);
   const image = service?.spec.TaskTemplate.ContainerSpec.Image;
   // Only with a registry login is the tag known to mean the registry's image. Without one, it may mean a local build.
-  const mayKeep = isDeploy && image && loginFor(await deps.swarm.read(), image);
-  const kept = mayKeep ? withPreservedDigest(spec, service?.spec) : undefined;
+  const mayKeepDigest = isDeploy && image && loginFor(await deps.swarm.read(), image);
+  const kept = mayKeepDigest ? withPreservedDigest(spec, service?.spec) : undefined;
   return kept
     ? { spec: kept.spec, warnings: [...warnings, kept.warning] }
     : { ...images, spec, warnings };
@@ -133,16 +133,16 @@ const statusOf = (view: View, service: Service) => ({
   ServiceStatus: serviceStatus(service, view.tasksOfService(service.id)),
 });
 
-const listed = new WeakMap<Service, { readonly counts: string; readonly item: object }>();
+const listItemCache = new WeakMap<Service, { readonly counts: string; readonly item: object }>();
 
 /** Returns a service's list item, cached until the service or its task counts change. The subnets of its addresses never change. */
 function listItem(view: View, service: Service, withStatus: boolean): object {
   const status = withStatus ? statusOf(view, service) : undefined;
   const counts = Object.values(status?.ServiceStatus ?? {}).join();
-  const known = listed.get(service);
+  const known = listItemCache.get(service);
   if (known?.counts === counts) return known.item;
   const item = Object.freeze({ ...serviceView(service, false, view), ...status });
-  listed.set(service, { counts, item });
+  listItemCache.set(service, { counts, item });
   return item;
 }
 

@@ -30,14 +30,14 @@ export async function refreshEngineIdentity({ engine, identity }: Deps): Promise
     const before = identity.headers['Server'];
     identity.learn(headers);
     // The minimum API version needs a second request, so it is read only the first time and when the engine's version has changed.
-    if (identity.headers['Server'] === before && isKnown.has(identity)) return;
-    isKnown.add(identity);
+    if (identity.headers['Server'] === before && withKnownMinVersion.has(identity)) return;
+    withKnownMinVersion.add(identity);
     identity.learnOldest(await oldestApiVersion(engine, signal));
   } catch {
     // the swarm's part of the API works without the engine
   }
 }
-const isKnown = new WeakSet<object>();
+const withKnownMinVersion = new WeakSet<object>();
 
 async function ping(deps: Deps, { req, res }: RouteCall): Promise<undefined> {
   await refreshEngineIdentity(deps);

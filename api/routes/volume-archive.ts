@@ -66,7 +66,7 @@ async function importArchive(
     req.socket.once('close', () => tunnel.close());
     const sent = new AbortController();
     // A target that has lost power does not close the tunnel, so the upload also stops when the transfer is no longer in the record.
-    const watch = async (): Promise<void> => {
+    const untilTransferEnds = async (): Promise<void> => {
       while (
         !sent.signal.aborted &&
         (await swarm.read()).get('home', id)?.transfer?.id === result.id
@@ -75,7 +75,7 @@ async function importArchive(
     };
     await Promise.race([
       Promise.allSettled([sendAll(req, tunnel)]),
-      watch().catch(() => aborted(sent.signal)),
+      untilTransferEnds().catch(() => aborted(sent.signal)),
     ]);
     sent.abort();
     tunnel.close();

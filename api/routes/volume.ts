@@ -103,10 +103,10 @@ async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
     if (!hasStatus(error, 404)) throw error;
   }
   const view = await deps.swarm.read({ failFast: true });
-  const named = [...view.list('volume')].some(
+  const isClusterVolume = [...view.list('volume')].some(
     ({ id, spec }) => id.startsWith(call.id) || spec.Name === call.id,
   );
-  if (force && !named) return { status: 204 };
+  if (force && !isClusterVolume) return { status: 204 };
   const { id } = find(view, call.id);
   await deps.swarm.command('volume.remove', { id, force, ...call.caller });
   return { status: 204 };

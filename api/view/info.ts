@@ -79,15 +79,15 @@ export function mergeInfo(
   open: readonly string[] = [],
   version = builtVersion,
 ): object {
-  const own = engine as Readonly<Record<string, unknown>>;
+  const engineFields = engine as Readonly<Record<string, unknown>>;
   const ofSwarm = 'Warnings' in swarm ? [twoManagersWarning] : [];
   return {
-    ...own,
+    ...engineFields,
     // the CLI lists the engine's labels, and no other text that is not a warning
-    ...extended(own, 'Labels', version === '' ? [] : [`natswarm.version=${version}`]),
-    ...extended(own, 'SecurityOptions', encryptsNetworks === true ? [encryption] : []),
+    ...extended(engineFields, 'Labels', version === '' ? [] : [`natswarm.version=${version}`]),
+    ...extended(engineFields, 'SecurityOptions', encryptsNetworks === true ? [encryption] : []),
     Swarm: swarm,
-    ...extended(own, 'Warnings', [...open.map(openWarning), ...ofSwarm]),
+    ...extended(engineFields, 'Warnings', [...open.map(openWarning), ...ofSwarm]),
   };
 }
 

@@ -43,13 +43,13 @@ export function releaseView(release: Release) {
 
 /** Lists the differences between two versions of a stack: added (`+`), changed (`~`) and removed (`-`) objects. */
 export function changesBetween(from: StackContent, to: StackContent): Changes {
-  const namesake = (content: StackContent, { spec }: Service): Service | undefined =>
+  const sameNamedService = (content: StackContent, { spec }: Service): Service | undefined =>
     content.services.find((one) => one.spec.Name === spec.Name);
   const networkNames = new Map(
     [...from.networks, ...to.networks].map(({ id, spec }) => [id, spec.Name]),
   );
   const services = to.services.flatMap((one): Changes => {
-    const [before, Text] = [namesake(from, one), `service ${one.spec.Name}`];
+    const [before, Text] = [sameNamedService(from, one), `service ${one.spec.Name}`];
     if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(one)}`, Details: [] }];
     const Details = changedFields(comparable(before.spec), comparable(one.spec), {
       valueLengthMax: 200,
@@ -57,21 +57,21 @@ export function changesBetween(from: StackContent, to: StackContent): Changes {
     });
     return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];
   });
-  const removed = from.services.filter((one) => !namesake(to, one));
+  const removed = from.services.filter((one) => !sameNamedService(to, one));
   // `files` are the stack's secrets and configs. They are immutable, so the same name with another ID is a new version.
-  const renewed = to.files.filter(({ kind, name, id }) =>
+  const rotatedFiles = to.files.filter(({ kind, name, id }) =>
     from.files.some((one) => one.kind === kind && one.name === name && one.id !== id),
   );
-  const networks = to.networks.filter(({ id }) => !from.networks.some((one) => one.id === id));
+  const addedNetworks = to.networks.filter(({ id }) => !from.networks.some((one) => one.id === id));
   return [
-    ...networks.map(
+    ...addedNetworks.map(
       ({ spec }) => ({ Mark: '+', Text: `network ${spec.Name}`, Details: [] }) as const,
     ),
     ...services,
     ...removed.map(
       ({ spec }) => ({ Mark: '-', Text: `service ${spec.Name}`, Details: [] }) as const,
     ),
-    ...renewed.map(
+    ...rotatedFiles.map(
       ({ kind, name }) =>
         ({ Mark: '~', Text: `${kind} ${name}: another version`, Details: [] }) as const,
     ),

@@ -59,13 +59,13 @@ function endpointView(
     Addr: address,
   }));
   // A predefined network, such as `host` or `bridge`, gets an entry without an address. DNS round robin has no virtual IPs at all.
-  const ofEngine =
+  const predefinedEntries =
     EndpointSpec?.Mode === 'dnsrr'
       ? []
       : (TaskTemplate.Networks ?? [])
           .filter(({ Target }) => predefinedNetworks.has(Target))
           .map(({ Target }) => ({ NetworkID: Target }));
-  const virtualIps = [...addresses, ...ofEngine];
+  const virtualIps = [...addresses, ...predefinedEntries];
   if (ports.length === 0 && virtualIps.length === 0) return { Spec: {} };
   return {
     Spec: EndpointSpec ?? {},

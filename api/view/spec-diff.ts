@@ -5,7 +5,7 @@ import { printableLine } from '../../domain/common/printable.ts';
 import { isPublicLabel } from '../../domain/spec/labels/public.ts';
 
 /** The words for a changed field whose values must not be shown, by the type of the change. */
-const endings = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
+const maskedChangeWords = { CREATE: 'is new', CHANGE: 'changes', REMOVE: 'is removed' } as const;
 
 /** The fields whose text may be shown. Any other may hold a secret, because Compose interpolates variables into any text. */
 const harmlessFields =
@@ -31,13 +31,13 @@ export function changedFields(
   after: ServiceSpec,
   { valueLengthMax, networkNames }: DiffOptions,
 ): readonly string[] {
-  const shown = (value: unknown): string => {
+  const formatValue = (value: unknown): string => {
     const text = JSON.stringify(value, withoutIds) ?? 'none';
     return text.length > valueLengthMax ? `${text.slice(0, valueLengthMax)}…` : text;
   };
   return diff(byName(before, networkNames), byName(after, networkNames)).map(
     ({ path, ...change }) => {
-      const place = path.join('.');
+      const fieldPath = path.join('.');
       const { oldValue, value } = change as {
         readonly oldValue?: unknown;
         readonly value?: unknown;
@@ -47,8 +47,8 @@ export function changedFields(
         return printableLine(`${path.slice(0, -1).join('.')}: another version`);
       return printableLine(
         isMasked(path, [oldValue, value])
-          ? `${place} ${endings[change.type]}`
-          : `${place}: ${shown(oldValue)} → ${shown(value)}`,
+          ? `${fieldPath} ${maskedChangeWords[change.type]}`
+          : `${fieldPath}: ${formatValue(oldValue)} → ${formatValue(value)}`,
       );
     },
   );
@@ -63,13 +63,16 @@ function keyed<T extends object>(
   nameOf: (one: T) => string,
   omit: keyof T,
 ) {
-  const named = new Map<string, object>();
+  const entriesByName = new Map<string, object>();
   for (const one of list ?? []) {
     let name = nameOf(one);
-    while (named.has(name)) name += '+';
-    named.set(name, Object.fromEntries(Object.entries(one).filter(([key]) => key !== omit)));
+    while (entriesByName.has(name)) name += '+';
+    entriesByName.set(
+      name,
+      Object.fromEntries(Object.entries(one).filter(([key]) => key !== omit)),
+    );
   }
-  return Object.fromEntries(named);
+  return Object.fromEntries(entriesByName);
 }
 
 /**

@@ -43,29 +43,31 @@ export const slotKeysOf = ({ slot, nodeId }: Task): readonly SlotKey[] =>
 export function cellsOf(
   service: Service,
   view: Pick<View, 'node' | 'tasksOfService'>,
-  places?: ReadonlySet<SlotKey>,
+  onlySlots?: ReadonlySet<SlotKey>,
 ): ReadonlyMap<SlotKey, readonly Cell[]> {
   const keyOf = isGlobal(service) ? (t: Task) => t.nodeId : (t: Task) => t.slot;
   const tasks: Task[] = [];
   for (const task of view.tasksOfService(service.id))
-    if (places === undefined || places.has(keyOf(task))) tasks.push(task);
+    if (onlySlots === undefined || onlySlots.has(keyOf(task))) tasks.push(task);
   const replicas = service.spec.Mode.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
   const run = isJob(service) ? jobRunOf(service) : undefined;
-  const isOnNext = versionCheck(service);
+  const runningStateOf = runningStateClassifier(service);
   const cells = new Map<SlotKey, readonly Cell[]>();
   for (const slot of slotsOf(service, tasks).values()) {
     const shown = shownTask(slot, replicas);
     // A job shows only the tasks of its latest run.
-    const isNow = shown !== undefined && (run === undefined || shown.run === run);
-    const found = isNow && stateOf(shown, slot, view.node(shown.nodeId), isOnNext);
-    const own: Cell[] = found ? [{ slot: shown.slot, nodeId: shown.nodeId, ...found }] : [];
+    const isCurrent = shown !== undefined && (run === undefined || shown.run === run);
+    const shownState = isCurrent && stateOf(shown, slot, view.node(shown.nodeId), runningStateOf);
+    const slotCells: Cell[] = shownState
+      ? [{ slot: shown.slot, nodeId: shown.nodeId, ...shownState }]
+      : [];
     for (const task of slot.tasks) {
       const node = task === shown ? undefined : downNodeOfReplaced(task, view);
       const since = node && (downSince(node) ?? task.status.at);
       if (since !== undefined)
-        own.push({ slot: task.slot, nodeId: task.nodeId, state: cellState.lost, since });
+        slotCells.push({ slot: task.slot, nodeId: task.nodeId, state: cellState.lost, since });
     }
-    cells.set(slot.key, own);
+    cells.set(slot.key, slotCells);
   }
   return cells;
 }
@@ -81,7 +83,9 @@ function shownTask(slot: Slot, replicas: number): Task | undefined {
 }
 
 /** Returns a function that gives a running task's cell state: `last` (old version) or `next` (new) during an update, otherwise `runs`. */
-function versionCheck(service: Service): (task: Task, node: Node | undefined) => CellState {
+function runningStateClassifier(
+  service: Service,
+): (task: Task, node: Node | undefined) => CellState {
   if (!isActive(service) && !isPaused(service)) return () => cellState.runs;
   const check = new DirtyCheck(service);
   return (task, node) => (check.isDirty(task, node) ? cellState.last : cellState.next);
@@ -92,7 +96,7 @@ function stateOf(
   task: Task,
   slot: Slot,
   node: Node | undefined,
-  isOnNext: ReturnType<typeof versionCheck>,
+  runningStateOf: ReturnType<typeof runningStateClassifier>,
 ): Pick<Cell, 'state' | 'since'> | undefined {
   const { status, desired, runningAt } = task;
   if (hasFailed(task)) return { state: cellState.failed, since: status.at };
@@ -101,11 +105,16 @@ function stateOf(
     return { state: cellState.lost, since: downSince(node) ?? status.at };
   if (isUnhealthy(task)) return { state: cellState.failed, since: status.at };
   if (status.state === 'running')
-    return { state: isOnNext(task, node), since: runningAt ?? status.at };
-  const before = slot.tasks[slot.tasks.indexOf(task) - 1];
+    return { state: runningStateOf(task, node), since: runningAt ?? status.at };
+  const predecessor = slot.tasks[slot.tasks.indexOf(task) - 1];
   // A task that waits out the restart delay shows the failure of its predecessor.
-  if (desired === 'ready' && before !== undefined && endedItself(before) && hasFailed(before))
-    return { state: cellState.failed, since: before.status.at };
+  if (
+    desired === 'ready' &&
+    predecessor !== undefined &&
+    endedItself(predecessor) &&
+    hasFailed(predecessor)
+  )
+    return { state: cellState.failed, since: predecessor.status.at };
   const hasNoNode = status.state === 'new' || status.state === 'pending';
   return { state: hasNoNode ? cellState.waits : cellState.starts, since: status.at };
 }

@@ -72,7 +72,7 @@ function nodeParts(data: EventData): readonly string[] {
 }
 
 function releaseWords(outcome: string, { number, restores, isRepeat, error }: EventData): string {
-  const note = restores === undefined ? isRepeat && 'repeated' : `rollback to ${restores}`;
+  const qualifier = restores === undefined ? isRepeat && 'repeated' : `rollback to ${restores}`;
   const what = outcome === 'running' ? 'started' : outcome.replace('-', ' ');
-  return `release ${number}${note ? ` (${note})` : ''} ${what}${error ? `: ${error}` : ''}`;
+  return `release ${number}${qualifier ? ` (${qualifier})` : ''} ${what}${error ? `: ${error}` : ''}`;
 }

@@ -45,7 +45,7 @@ export class WatchFeed {
     };
   }
 
-  get #isRead(): boolean {
+  get #hasReaders(): boolean {
     return this.#readers.size + this.#newcomers.size > 0;
   }
 
@@ -59,23 +59,23 @@ export class WatchFeed {
       const session = new WatchSession(await swarm.read(), this.#ports);
       const unwatch = swarm.watch((changes) => {
         session.note(changes);
-        if (session.hasNews && this.#isRead) wake();
+        if (session.hasNews && this.#hasReaders) wake();
       });
       end = () => {
         unwatch();
         session.close();
       };
       closing.addEventListener('abort', wake, { once: true });
-      let readAt = clock.now();
-      while ((this.#isRead || clock.now() - readAt < lingerMs) && !closing.aborted) {
-        if (this.#isRead) {
+      let lastSentAt = clock.now();
+      while ((this.#hasReaders || clock.now() - lastSentAt < lingerMs) && !closing.aborted) {
+        if (this.#hasReaders) {
           await this.#send(session);
-          readAt = clock.now();
+          lastSentAt = clock.now();
         }
-        if (!(session.hasNews && this.#isRead)) await this.#sleep();
+        if (!(session.hasNews && this.#hasReaders)) await this.#sleep();
         // new readers get their first line at once
-        const restMs = this.#newcomers.size > 0 ? 0 : readAt + everyMs - clock.now();
-        await pause(clock, Math.max(settleMs, restMs), closing);
+        const throttleMs = this.#newcomers.size > 0 ? 0 : lastSentAt + everyMs - clock.now();
+        await pause(clock, Math.max(settleMs, throttleMs), closing);
       }
     } finally {
       end();

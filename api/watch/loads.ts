@@ -11,12 +11,12 @@ const renewMs = 60_000;
 export class LoadWatch {
   readonly #swarm: Pick<LocalSwarm, 'watchLoad'>;
   readonly #now: () => number;
-  readonly #known = new Map<string, NodeLoad>();
-  readonly #news = new Set<string>();
+  readonly #latestLoads = new Map<string, NodeLoad>();
+  readonly #unsentNodes = new Set<string>();
   /** Nodes whose first report has just arrived. It is sent at once, because a reader that prints only once waits for just one interval. */
-  readonly #firsts = new Set<string>();
-  #end: () => void = () => undefined;
-  #begunAt = Number.NEGATIVE_INFINITY;
+  readonly #firstReporters = new Set<string>();
+  #unsubscribe: () => void = () => undefined;
+  #subscribedAt = Number.NEGATIVE_INFINITY;
   #takenAt = Number.NEGATIVE_INFINITY;
 
   /** @param now ms; never goes back */
@@ -26,35 +26,35 @@ export class LoadWatch {
   }
 
   rows(numberOf: (id: string) => number | undefined): readonly LoadRow[] {
-    return this.#rowsOf(this.#known.keys(), numberOf);
+    return this.#rowsOf(this.#latestLoads.keys(), numberOf);
   }
 
   /** Returns the rows of the nodes with new reports since the last call, or undefined if it is too early or there are none. */
   take(numberOf: (id: string) => number | undefined): readonly LoadRow[] | undefined {
     this.#listen();
-    const hasFirst = [...this.#firsts].some((id) => numberOf(id) !== undefined);
-    this.#firsts.clear();
+    const hasFirst = [...this.#firstReporters].some((id) => numberOf(id) !== undefined);
+    this.#firstReporters.clear();
     const isDue = hasFirst || this.#now() - this.#takenAt >= everyMs;
-    if (this.#news.size === 0 || !isDue) return undefined;
+    if (this.#unsentNodes.size === 0 || !isDue) return undefined;
     this.#takenAt = this.#now();
-    const rows = this.#rowsOf(this.#news, numberOf);
-    this.#news.clear();
+    const rows = this.#rowsOf(this.#unsentNodes, numberOf);
+    this.#unsentNodes.clear();
     return rows.length > 0 ? rows : undefined;
   }
 
   close(): void {
-    this.#end();
+    this.#unsubscribe();
   }
 
   /** Subscribes to the load reports, or renews the subscription if it is older than `renewMs`. */
   #listen(): void {
-    if (this.#now() - this.#begunAt < renewMs) return;
-    this.#begunAt = this.#now();
-    this.#end();
-    this.#end = this.#swarm.watchLoad((nodeId, load) => {
-      if (!this.#known.has(nodeId)) this.#firsts.add(nodeId);
-      this.#known.set(nodeId, load);
-      this.#news.add(nodeId);
+    if (this.#now() - this.#subscribedAt < renewMs) return;
+    this.#subscribedAt = this.#now();
+    this.#unsubscribe();
+    this.#unsubscribe = this.#swarm.watchLoad((nodeId, load) => {
+      if (!this.#latestLoads.has(nodeId)) this.#firstReporters.add(nodeId);
+      this.#latestLoads.set(nodeId, load);
+      this.#unsentNodes.add(nodeId);
     });
   }
 
@@ -63,8 +63,8 @@ export class LoadWatch {
     const rows: LoadRow[] = [];
     for (const id of ids) {
       const number = numberOf(id);
-      const load = this.#known.get(id);
-      if (number === undefined || load === undefined) this.#known.delete(id);
+      const load = this.#latestLoads.get(id);
+      if (number === undefined || load === undefined) this.#latestLoads.delete(id);
       else rows.push([number, load.cpu, load.memory, load.disk]);
     }
     return rows;

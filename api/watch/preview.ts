@@ -22,7 +22,7 @@ import { shownTaskName } from './row-of.ts';
 const listMax = 200;
 
 /** Commands that affect tasks. */
-const rehearsed: ReadonlySet<string> = new Set([
+const previewableCommands: ReadonlySet<string> = new Set([
   'service.create',
   'service.update',
   'service.remove',
@@ -50,11 +50,11 @@ export async function rehearse(
   body: unknown,
   { now, random, realUse, rest }: RehearsalPorts,
 ): Promise<Outcome> {
-  const command = rehearsed.has(name) ? commands[name] : undefined;
+  const command = previewableCommands.has(name) ? commands[name] : undefined;
   if (command === undefined)
     throw new Fault(
       'InvalidArgument',
-      `no preview of "${name.slice(0, 100)}"; valid: ${[...rehearsed].join(', ')}`,
+      `no preview of "${name.slice(0, 100)}"; valid: ${[...previewableCommands].join(', ')}`,
     );
   const rehearsal = new Rehearsal(view, now, realUse);
   const refuse = (): never => {
@@ -129,15 +129,15 @@ class Rehearsal {
 
   /** Alternates between planning and simulating the nodes, until a round changes nothing or a limit is reached. */
   async run(rest: () => Promise<void>): Promise<void> {
-    this.#hurry({ Delay: 0 });
+    this.#speedUpUpdates({ Delay: 0 });
     for (let round = 0; round < roundsMax; round++) {
       await rest();
-      if (round === pacedRounds) this.#hurry({ Parallelism: 0 });
+      if (round === pacedRounds) this.#speedUpUpdates({ Parallelism: 0 });
       const { index } = this.state;
       const at = this.#now;
       this.#reasons = this.#plan();
       if (this.#changes > changesMax) break;
-      this.#advance();
+      this.#simulateNodes();
       if (this.state.index === index && this.#now === at) break;
     }
   }
@@ -147,11 +147,11 @@ class Rehearsal {
    * @param control a rehearsal without the command; its changes and reasons are omitted
    */
   outcome(control?: Rehearsal): Outcome {
-    const anyway = new Set(control && control.#reasons.map(topicOf));
+    const controlTopics = new Set(control && control.#reasons.map(topicOf));
     const reasons =
       this.#changes > changesMax
         ? ['there are more changes than this preview shows']
-        : this.#reasons.filter((reason) => !anyway.has(topicOf(reason))).map(reasonText);
+        : this.#reasons.filter((reason) => !controlTopics.has(topicOf(reason))).map(reasonText);
     return { ...this.#compare(control?.state), reasons };
   }
 
@@ -159,7 +159,7 @@ class Rehearsal {
    * Speeds up the services' updates and rollbacks in the simulation, and lifts their update windows. `Delay: 0` removes the pause between
    * batches, and `Parallelism: 0` replaces all remaining tasks at once.
    */
-  #hurry(pace: { readonly Delay: 0 } | { readonly Parallelism: 0 }): void {
+  #speedUpUpdates(pace: { readonly Delay: 0 } | { readonly Parallelism: 0 }): void {
     for (const id of this.services) {
       const service = this.state.service(id);
       if (service === undefined) continue;
@@ -199,25 +199,25 @@ class Rehearsal {
   }
 
   /** Simulates the nodes: they stop unwanted tasks, and start assigned ones. */
-  #advance(): void {
-    this.#move(
+  #simulateNodes(): void {
+    this.#setTaskStates(
       ({ desired, status }) => !isWanted(desired) && !isTerminal(status.state),
       'shutdown',
     );
-    this.#move(({ status }) => status.state === 'new', 'pending');
+    this.#setTaskStates(({ status }) => status.state === 'new', 'pending');
     this.apply(this.#scheduler.pass(this.state, { now: this.#now }).changes);
-    this.#move(
+    this.#setTaskStates(
       ({ desired, status }) => desired === 'running' && status.state === 'assigned',
       'running',
     );
   }
 
   /** Sets the observed state of the selected tasks of the planned services. */
-  #move(isMoved: (task: Task) => boolean, state: Task['status']['state']): void {
+  #setTaskStates(isSelected: (task: Task) => boolean, state: Task['status']['state']): void {
     const at = this.#now;
     const tasks = [...this.services].flatMap((id) => [...this.state.tasksOfService(id)]);
     this.apply(
-      tasks.filter(isMoved).map(({ id, status }) => ({
+      tasks.filter(isSelected).map(({ id, status }) => ({
         op: 'patch',
         kind: 'task',
         id,
@@ -238,21 +238,22 @@ class Rehearsal {
     for (const id of this.services) {
       const before = wantedIn(this.#before, id);
       const after = wantedIn(this.state, id);
-      const anyway = wantedIn(control, id);
+      const controlTasks = wantedIn(control, id);
       for (const [slot, task] of after) {
-        const last = before.get(slot);
-        if (stopsWaiting(last, task, anyway.get(slot))) {
+        const previous = before.get(slot);
+        if (stopsWaiting(previous, task, controlTasks.get(slot))) {
           created.push(plannedTask(undefined, task));
           continue;
         }
-        if (last?.id === task.id || this.#changesAnyway(last, task, anyway.get(slot))) continue;
-        const planned = plannedTask(last, task);
+        if (previous?.id === task.id || this.#changesAnyway(previous, task, controlTasks.get(slot)))
+          continue;
+        const planned = plannedTask(previous, task);
         if (task.status.state === 'pending')
           waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
-        else (last === undefined ? created : replaced).push(planned);
+        else (previous === undefined ? created : replaced).push(planned);
       }
       for (const [slot, task] of before)
-        if (!after.has(slot) && anyway.has(slot)) removed.push(plannedTask(task, undefined));
+        if (!after.has(slot) && controlTasks.has(slot)) removed.push(plannedTask(task, undefined));
     }
     return {
       created: created.slice(0, listMax),
@@ -272,16 +273,22 @@ class Rehearsal {
    * Reports whether the slot's new task is no effect of the command, because the control run has created one too. It still counts as an
    * effect if it is pending only with the command, or if the previous task's node is drained.
    */
-  #changesAnyway(last: Task | undefined, next: Task, anyway: Task | undefined): boolean {
-    if (anyway === undefined || anyway.id === last?.id) return false;
-    if (next.status.state === 'pending') return anyway.status.state === 'pending';
-    return this.state.node(last?.nodeId ?? '')?.spec.Availability !== 'drain';
+  #changesAnyway(previous: Task | undefined, next: Task, controlTask: Task | undefined): boolean {
+    if (controlTask === undefined || controlTask.id === previous?.id) return false;
+    if (next.status.state === 'pending') return controlTask.status.state === 'pending';
+    return this.state.node(previous?.nodeId ?? '')?.spec.Availability !== 'drain';
   }
 }
 
 /** Reports whether a pending task starts only because of the command. */
-const stopsWaiting = (last: Task | undefined, next: Task, anyway: Task | undefined): boolean =>
-  last?.id === next.id && anyway?.status.state === 'pending' && next.status.state !== 'pending';
+const stopsWaiting = (
+  previous: Task | undefined,
+  next: Task,
+  controlTask: Task | undefined,
+): boolean =>
+  previous?.id === next.id &&
+  controlTask?.status.state === 'pending' &&
+  next.status.state !== 'pending';
 
 function plannedTask(before: Task | undefined, after: Task | undefined): PlannedTask {
   const task = after ?? before;

@@ -105,14 +105,15 @@ const changedAt = ({ meta, changedAt: recorded = 0, updateStatus }: Service): nu
 
 function updateRow(service: Service): UpdateRow {
   const { updateStatus, previousSpec, spec } = service;
-  const before = imageName(textOf(previousSpec?.TaskTemplate.ContainerSpec.Image));
+  const previousImage = imageName(textOf(previousSpec?.TaskTemplate.ContainerSpec.Image));
   const isUnderWay = isActive(service) || isPaused(service);
-  const isOther = before !== imageName(textOf(spec.TaskTemplate.ContainerSpec.Image));
+  const hasImageChanged =
+    previousImage !== imageName(textOf(spec.TaskTemplate.ContainerSpec.Image));
   return {
     state: updateStatus?.state ?? 'completed',
     ...(updateStatus?.startedAt !== undefined && { startedAt: updateStatus.startedAt }),
     ...(updateStatus?.completedAt !== undefined && { completedAt: updateStatus.completedAt }),
-    ...(isUnderWay && before !== '' && isOther && { from: before }),
+    ...(isUnderWay && previousImage !== '' && hasImageChanged && { from: previousImage }),
   };
 }
 

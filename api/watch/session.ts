@@ -63,13 +63,13 @@ export class WatchSession {
     // Any change of the state may change the problems, so they are marked as stale.
     if (this.hasNews) this.#problems.note();
     const drawing = await this.#picture.update(this.#view, this.#yielder());
-    const leadership = this.#leadership();
+    const swarmChange = this.#swarmRowChange();
     const problems = this.#problems.isDue(hasNewReader) && (await this.#checkProblems());
-    const news = { ...drawing, ...leadership, ...problems, ...this.#load() };
+    const news = { ...drawing, ...swarmChange, ...problems, ...this.#load() };
     const isFirst = this.#lastAt === undefined;
-    const isSilent = Object.keys(news).length === 0;
-    const isDue = clock.now() - (this.#lastAt ?? 0) >= silenceMsMax;
-    if (!isFirst && isSilent && !isDue) return undefined;
+    const hasNoChanges = Object.keys(news).length === 0;
+    const isHeartbeatDue = clock.now() - (this.#lastAt ?? 0) >= silenceMsMax;
+    if (!isFirst && hasNoChanges && !isHeartbeatDue) return undefined;
     this.#lastAt = clock.now();
     // there are no readers yet; new ones get the whole state
     if (isFirst) return undefined;
@@ -118,14 +118,14 @@ export class WatchSession {
   }
 
   /** Returns the swarm's row, with its name and leader, if it has changed. It also records since when there has been no leader. */
-  #leadership(): Pick<Changes, 'swarm'> {
+  #swarmRowChange(): Pick<Changes, 'swarm'> {
     const { swarm } = this.#ports;
-    const here = this.#view.node(swarm.local().nodeId);
+    const localNode = this.#view.node(swarm.local().nodeId);
     const leader = this.#picture.numbers.node(swarm.leaderId());
     const name = swarmNameIn(this.#view.cluster()?.spec.Labels ?? {});
     const row = {
       id: this.#clusterId,
-      hostname: here === undefined ? '' : nodeName(here),
+      hostname: localNode === undefined ? '' : nodeName(localNode),
       version: builtVersion,
       ...(name !== undefined && { name }),
       ...(leader !== undefined && { leader }),

@@ -136,8 +136,8 @@ export class BusConnection implements Bus {
     // headers count too: they are parsed only if they are short
     if (bytesMax !== undefined && sizeOf(message) > bytesMax) throw tooLarge(bytesMax);
     const encoding = encodingOfMessage(message);
-    const plain = { subject: message.subject, body: decodeBody(message.data, encoding) };
-    if (!isRequest(message)) return plain;
+    const decoded = { subject: message.subject, body: decodeBody(message.data, encoding) };
+    if (!isRequest(message)) return decoded;
     const headersOut = encoding === 'msgpack' ? { headers: msgpackHeader() } : {};
     const onError = (error: Error): void => this.#onError(error, message.subject);
     const reply = (body: unknown): void => {
@@ -150,7 +150,7 @@ export class BusConnection implements Bus {
     const traceparent = message.headers?.get('traceparent') ?? '';
     // The reply subject of a JSON request is passed on, so that another manager can respond in this one's place.
     const inbox = encoding === 'json' ? message.reply : undefined;
-    return { ...plain, reply, ...(inbox && { inbox }), ...(traceparent && { traceparent }) };
+    return { ...decoded, reply, ...(inbox && { inbox }), ...(traceparent && { traceparent }) };
   }
 }
 

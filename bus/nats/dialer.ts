@@ -91,10 +91,10 @@ export class Dialer {
   async connect(signal: AbortSignal, pauseFirst: boolean): Promise<NatsConnection> {
     if (pauseFirst) await pause(systemClock, this.#pace.next(), signal);
     else this.#pace.start();
-    for (let silent = false; ;) {
+    for (let usesLibraryRetry = false; ;) {
       signal.throwIfAborted();
       try {
-        const connection = await this.#attempt(silent, signal);
+        const connection = await this.#attempt(usesLibraryRetry, signal);
         this.#pace.reset();
         this.#timeouts = 0;
         const socket = socketOf(connection);
@@ -110,7 +110,7 @@ export class Dialer {
         // A local timeout means that the server accepts connections but stays silent. The library leaks the socket of such an attempt,
         // except in its own retry loop, so the next attempt uses that loop. A remote server has already sent its greeting, and ends a
         // stuck attempt itself.
-        silent = isTimeout && !this.isRemote;
+        usesLibraryRetry = isTimeout && !this.isRemote;
       }
       await pause(systemClock, this.#pace.next(), signal);
     }
@@ -198,16 +198,16 @@ export class Dialer {
 }
 
 /** Returns the TLS options of a connection. The library passes them to node:tls, although its types lack them. */
-function tlsOptions(material: () => BusTls): object {
-  let made: (BusTls & { readonly context: SecureContext }) | undefined;
+function tlsOptions(readPems: () => BusTls): object {
+  let cached: (BusTls & { readonly context: SecureContext }) | undefined;
   return {
     servername: serverName,
     /** Returns the cached context. The library reads it for each attempt, and parsing the PEM would cost more than the handshake. */
     get secureContext(): SecureContext {
-      const { cert, key, ca } = material();
-      if (made?.cert !== cert || made.key !== key || made.ca !== ca)
-        made = { cert, key, ca, context: createSecureContext({ cert, key, ca }) };
-      return made.context;
+      const { cert, key, ca } = readPems();
+      if (cached?.cert !== cert || cached.key !== key || cached.ca !== ca)
+        cached = { cert, key, ca, context: createSecureContext({ cert, key, ca }) };
+      return cached.context;
     },
   };
 }

@@ -40,11 +40,11 @@ export class NatsLogGroup implements LogGroup {
 
   async isMember(): Promise<boolean> {
     const { metaLeader, metaPeers } = await this.#health();
-    const own = this.#options.system.connection().info?.server_name;
-    if (metaLeader === undefined || own === undefined)
+    const ownServerName = this.#options.system.connection().info?.server_name;
+    if (metaLeader === undefined || ownServerName === undefined)
       throw new BusError('no-responder', 'the JetStream cluster has no leader');
-    const peer = peerIdOf(own);
-    return metaLeader === own || metaPeers.some((member) => member.peer === peer);
+    const peer = peerIdOf(ownServerName);
+    return metaLeader === ownServerName || metaPeers.some((member) => member.peer === peer);
   }
 
   setReplicas(count: number): Promise<void> {
@@ -123,20 +123,23 @@ function surveyOf(health: ClusterHealth): LogSurvey {
 
 /** Returns the state of a server's replica. It is `current` only if both the log's leader and the server itself report little lag. */
 function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['copy'] {
-  const own = health.copies.find(({ server }) => server === name);
-  const leading = health.copies.find(({ server }) => server === health.streamLeader);
+  const serverCopy = health.copies.find(({ server }) => server === name);
+  const leaderCopy = health.copies.find(({ server }) => server === health.streamLeader);
   if (name === health.streamLeader) return 'current';
   const replica = health.streamReplicas.find((member) => member.peer === peer);
   if (replica === undefined) return 'none';
   const isCaughtUp = replica.current && !replica.offline && replica.lag <= lagMax;
-  const hasAll = own !== undefined && leading !== undefined && leading.last - own.last <= lagMax;
+  const hasAll =
+    serverCopy !== undefined &&
+    leaderCopy !== undefined &&
+    leaderCopy.last - serverCopy.last <= lagMax;
   return isCaughtUp && hasAll ? 'current' : 'behind';
 }
 
 /** Returns the sequence of the last record in a server's replica, 0 if the replica is stuck without a report, or undefined if unknown. */
 function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
-  const own = health.copies.find(({ server }) => server === name);
-  if (own !== undefined) return own.last;
+  const serverCopy = health.copies.find(({ server }) => server === name);
+  if (serverCopy !== undefined) return serverCopy.last;
   const { lag = 0, active = 0 } = health.streamReplicas.find((one) => one.peer === peer) ?? {};
   // A server on a hung disk sends no report, but the log's leader knows that it acknowledges nothing.
   return lag > 0 && (health.responded.includes(name) || active > silentNs) ? 0 : undefined;
@@ -144,16 +147,16 @@ function lastRecordOn(health: ClusterHealth, name: string, peer: string): number
 
 /** Reports whether a server is an online follower of the log whose replica has exactly the leader's records, without any lag. */
 function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {
-  const [own, leading] = [name, health.streamLeader].map((one) =>
+  const [serverCopy, leaderCopy] = [name, health.streamLeader].map((one) =>
     health.copies.find(({ server }) => server === one),
   );
   const isMember = health.streamReplicas.some((one) => one.peer === peer && !one.offline);
   return (
     isMember &&
     !health.isMigrating &&
-    own !== undefined &&
-    own.last === leading?.last &&
-    own.messages === leading.messages
+    serverCopy !== undefined &&
+    serverCopy.last === leaderCopy?.last &&
+    serverCopy.messages === leaderCopy.messages
   );
 }
 

@@ -11,7 +11,10 @@ interface Debounce {
   readonly latestMs: number;
 }
 /** The values while no reload is pending. */
-const never: Debounce = { quietMs: Number.POSITIVE_INFINITY, latestMs: Number.POSITIVE_INFINITY };
+const nonePending: Debounce = {
+  quietMs: Number.POSITIVE_INFINITY,
+  latestMs: Number.POSITIVE_INFINITY,
+};
 
 /**
  * How long a change of the server's files waits for others: a reload may close every node's connection, and a root rotation
@@ -44,9 +47,9 @@ export class ServerReloads {
   #tls: BusTls;
   #routes: number;
   #timer: number | undefined;
-  #quietMs = never.quietMs;
+  #quietMs = nonePending.quietMs;
   /** The clock time at which the pending reload starts at the latest. */
-  #latestAt = never.latestMs;
+  #latestAt = nonePending.latestMs;
   #isReloading = false;
 
   constructor(options: ServerReloadsOptions) {
@@ -67,8 +70,8 @@ export class ServerReloads {
 
   /** Drops requests whose reload has not begun. */
   end(): void {
-    this.#quietMs = never.quietMs;
-    this.#latestAt = never.latestMs;
+    this.#quietMs = nonePending.quietMs;
+    this.#latestAt = nonePending.latestMs;
     this.#options.clock.clearTimeout(this.#timer);
   }
 
@@ -103,7 +106,7 @@ export class ServerReloads {
       this.#requestReload(debounce.failed);
     } finally {
       this.#isReloading = false;
-      if (this.#latestAt < never.latestMs) this.#schedule();
+      if (this.#latestAt < nonePending.latestMs) this.#schedule();
     }
   }
 }

@@ -74,10 +74,10 @@ export async function kickOlderThanLink(
   system: NatsLink,
   exemptUsers: readonly string[],
 ): Promise<void> {
-  const own = system.connection().info?.client_id ?? Number.POSITIVE_INFINITY;
+  const ownCid = system.connection().info?.client_id ?? Number.POSITIVE_INFINITY;
   const all = await connectionsOf(system, { auth: true }, limits.busConnectionsMax);
   const old = all.filter(
-    ({ cid, authorized_user: user = '' }) => cid < own && !exemptUsers.includes(user),
+    ({ cid, authorized_user: user = '' }) => cid < ownCid && !exemptUsers.includes(user),
   );
   await kickMany(
     system,
@@ -98,7 +98,7 @@ async function requestServer(
 }
 
 /** The delay of `cutOff`'s second pass, ms. By then, every connection that was being authenticated during the first is listed. */
-const lateMs = authTimeoutSeconds * 1_000 + 500;
+const secondPassDelayMs = authTimeoutSeconds * 1_000 + 500;
 /** For how long after a revocation another manager may not know of it yet and still admit a connection, ms. */
 const lagMs = 1_000;
 
@@ -118,7 +118,7 @@ export async function cutOff(
   const secondPass = (): void => {
     closeOlder(system, id, connectionsMax, now + lagMs).catch(() => undefined);
   };
-  setTimeout(secondPass, lateMs).unref();
+  setTimeout(secondPass, secondPassDelayMs).unref();
   return closed;
 }
 

@@ -45,10 +45,10 @@ export async function create(
     await operationsAt(host)('client.remove', { id: grant.ID });
     throw error;
   }
-  const root = rootPermissionsIn(allow);
-  if (root.length > 0)
+  const rootPermissions = rootPermissionsIn(allow);
+  if (rootPermissions.length > 0)
     process.stderr.write(
-      `Warning: with ${root.join(', ')}, ${name} can run its own programs, write to the nodes' files or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
+      `Warning: with ${rootPermissions.join(', ')}, ${name} can run its own programs, write to the nodes' files or promote nodes. Treat it as root on every node. For less, allow single operations such as service.scale:NAME.\n`,
     );
   return `${name} created. Its credentials are in ${dir}. To try them: natswarm events ${shellWord(dir)}`;
 }
@@ -82,9 +82,9 @@ async function isOfRemovedClient(
 
 /** Runs `natswarm client renew`: replaces the certificate in `dir` with a new one for the same key. */
 export async function renew(dir: string, host: string | undefined): Promise<string> {
-  const file = (name: string): string => readFileSync(join(dir, name), 'utf8');
-  const { id } = parseJson(file('client.json')) as { readonly id: string };
-  const key = file('key.pem');
+  const readCredential = (name: string): string => readFileSync(join(dir, name), 'utf8');
+  const { id } = parseJson(readCredential('client.json')) as { readonly id: string };
+  const key = readCredential('key.pem');
   const request = createRequest(privateKeyFromPem(key));
   const grant = await operationsAt(host)('client.certify', { id, request });
   writeGrant(dir, grant, key, true);

@@ -22,13 +22,13 @@ export function printedEvent(
   }
   const { id = '', name, hostname, by = '' } = data;
   // `by` is the command's sender, `client NAME` or `node ID`. It is absent for the managers' own changes.
-  const [what, who = ''] = by.split(' ');
-  const from = by === '' ? '' : ` by ${what} ${hostnames.get(who) || who}`;
+  const [senderKind, senderId = ''] = by.split(' ');
+  const senderText = by === '' ? '' : ` by ${senderKind} ${hostnames.get(senderId) || senderId}`;
   const needsDetail =
     action === 'updated' || kind === 'release' || type === 'natswarm.node.created';
   const words = needsDetail ? changeWords(kind, action, data) : action;
   const detail = words === action ? '' : `: ${words}`;
-  return `${time}  ${kind} ${name || hostname || hostnames.get(id) || id} ${action}${from}${detail}`;
+  return `${time}  ${kind} ${name || hostname || hostnames.get(id) || id} ${action}${senderText}${detail}`;
 }
 
 function taskText(
@@ -40,6 +40,7 @@ function taskText(
   const place = host === undefined ? '' : ` on node ${host}`;
   const exit = exitCode === undefined || exitCode === 0 ? '' : `, exit code ${exitCode}`;
   // An event that only repeats the task's state reports a change of its desired state.
-  const wanted = isNewState === false && action === state ? `, desired state ${desiredState}` : '';
-  return `${name} ${action}${place}${wanted}${exit}${error === undefined ? '' : `: ${error}`}`;
+  const desiredText =
+    isNewState === false && action === state ? `, desired state ${desiredState}` : '';
+  return `${name} ${action}${place}${desiredText}${exit}${error === undefined ? '' : `: ${error}`}`;
 }

@@ -111,8 +111,8 @@ async function send(
 /** Prints a service's progress until it converges, and resolves with the final line. Rejects if it will not converge by itself. */
 async function watch(swarm: Swarm, name: string): Promise<string> {
   const { isSettled, isStopped } = await import('../../sdk/mod.ts');
-  let shown = '';
-  let isUpdated = false;
+  let lastLine = '';
+  let hasSeenUpdate = false;
   for await (const view of swarm.service(name).follow()) {
     const { running, desired, update = '', reasons, reason } = view;
     const more = [
@@ -122,13 +122,13 @@ async function watch(swarm: Swarm, name: string): Promise<string> {
     ].filter(Boolean);
     const line = [`${name}: ${running}/${desired} tasks running`, ...more].join(', ');
     // A completed rollback is a failure only if this command saw the update. Otherwise, it may be the status of a much earlier one.
-    isUpdated ||= update === 'updating';
-    if (isSettled(view) && !(isUpdated && update === 'rollback_completed')) return line;
+    hasSeenUpdate ||= update === 'updating';
+    if (isSettled(view) && !(hasSeenUpdate && update === 'rollback_completed')) return line;
     if (isSettled(view)) throw new Error(`${line}: the update failed and was rolled back`);
     if (isStopped(view) || reason === 'failed' || reason === 'stopped')
       throw new Error(`${line}; run "docker service ps ${shellWord(name)}" for details`);
-    if (line !== shown) process.stdout.write(`${line}\n`);
-    shown = line;
+    if (line !== lastLine) process.stdout.write(`${line}\n`);
+    lastLine = line;
   }
   throw new Error(`no such service: ${name}`);
 }

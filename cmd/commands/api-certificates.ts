@@ -42,13 +42,13 @@ async function makeCertificates(
       throw new Error(`"${address}" is neither a host name nor an IP address`);
   const pki = await import('../../pki/mod.ts');
   const { generateKeys, issueEndCertificate, issueRoot, makeIssuer, privateKeyToPem } = pki;
-  const root = generateKeys().privateKey;
-  const ca = issueRoot({ key: root, nowMs, validityMs, name: 'natswarm API' });
-  const issuer = makeIssuer(ca, root);
-  const write = (end: string, names: readonly string[]): void => {
+  const rootKey = generateKeys().privateKey;
+  const ca = issueRoot({ key: rootKey, nowMs, validityMs, name: 'natswarm API' });
+  const issuer = makeIssuer(ca, rootKey);
+  const write = (side: string, names: readonly string[]): void => {
     const { privateKey, publicKey } = generateKeys();
-    const options = { issuer, publicKey, nowMs, validityMs, name: `natswarm API ${end}`, names };
-    const file = ownFolder(join(dir, end));
+    const options = { issuer, publicKey, nowMs, validityMs, name: `natswarm API ${side}`, names };
+    const file = ownFolder(join(dir, side));
     writeOwnFile(file('ca.pem'), ca, isReplacing);
     writeOwnFile(file('cert.pem'), issueEndCertificate(options), isReplacing);
     writeOwnFile(file('key.pem'), privateKeyToPem(privateKey), isReplacing);

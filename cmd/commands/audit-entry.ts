@@ -76,8 +76,8 @@ function namesOf(
   const words = via.split(' ');
   const hostname = hostnames.get(name);
   // the name in a certificate may have spaces
-  const certified = words.slice(2).join(' ');
-  return [by, name, hostname, `${kind} ${hostname}`, via, ...words, certified].filter(
+  const certificateName = words.slice(2).join(' ');
+  return [by, name, hostname, `${kind} ${hostname}`, via, ...words, certificateName].filter(
     (word) => word !== '',
   );
 }

@@ -50,7 +50,7 @@ and --events-kept-days. In JSON output, a "missingBefore" object marks a gap.`,
 }
 
 /** The event types to request. Tasks are changed by natswarm, not by commands, so only their final states are included. */
-const only = [
+const auditedEventTypes = [
   ...kinds.filter((kind) => !['task', 'actor', 'request'].includes(kind)),
   'task.complete',
   'task.failed',
@@ -63,12 +63,12 @@ async function audit(flags: Flags): Promise<string | undefined> {
   const hostnames = await hostnamesOf(host);
   const print = isJson ? printJson : tablePrinter(hostnames);
   const progress = new Progress();
-  const waiting: AuditEntry[] = [];
+  const bufferedEntries: AuditEntry[] = [];
   let count = 0;
   const flush = (): void => {
     progress.clear();
-    count += waiting.length;
-    print(waiting.splice(0));
+    count += bufferedEntries.length;
+    print(bufferedEntries.splice(0));
   };
   for await (const { missingBefore, entries } of pages(host, since, until)) {
     if (missingBefore !== undefined) {
@@ -76,8 +76,8 @@ async function audit(flags: Flags): Promise<string | undefined> {
       if (isJson) printJson([{ missingBefore }]);
       else process.stderr.write(gapText(missingBefore));
     }
-    waiting.push(...entries.filter((entry) => passesFilter(entry, flags, hostnames)));
-    if (waiting.length >= alignedRows) flush();
+    bufferedEntries.push(...entries.filter((entry) => passesFilter(entry, flags, hostnames)));
+    if (bufferedEntries.length >= alignedRows) flush();
     progress.show(entries.at(-1)?.time);
   }
   flush();
@@ -103,20 +103,20 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + firstChangeWithinMs;
   // A page that is not whole follows events that this manager lacks. The gap is reported at the next event, which may be on a later page.
-  let hasGap = false;
+  let hasUnreportedGap = false;
   for await (const page of pastPages((path) => getJson(host, path), {
     since: since.getTime(),
-    only,
+    only: auditedEventTypes,
   })) {
     const events = page.events.filter(({ time }) => Date.parse(time) < until.getTime());
-    hasGap ||= !page.isWhole;
+    hasUnreportedGap ||= !page.isWhole;
     const [first] = page.events;
-    const isGap = hasGap && first !== undefined && Date.parse(first.time) > begunAt;
+    const isGap = hasUnreportedGap && first !== undefined && Date.parse(first.time) > begunAt;
     yield {
       entries: events.filter(isAudited).map(auditEntry),
       missingBefore: isGap ? first.time : undefined,
     };
-    hasGap &&= first === undefined;
+    hasUnreportedGap &&= first === undefined;
     // This page reaches past `until`.
     if (events.length < page.events.length) return;
   }

@@ -32,7 +32,7 @@ async function label(
   set: readonly string[],
   { host, format, rm = [] }: LabelOptions,
 ): Promise<string> {
-  const render: (labels: Labels) => string = format === 'json' ? JSON.stringify : listed;
+  const render: (labels: Labels) => string = format === 'json' ? JSON.stringify : labelsText;
   const client = await Client.at(host);
   for (let tries = 1; ; tries++) {
     const swarm = await client.get<ApiCluster>('/swarm');
@@ -49,7 +49,7 @@ async function label(
   }
 }
 
-const listed = (labels: Labels): string =>
+const labelsText = (labels: Labels): string =>
   Object.keys(labels)
     .toSorted()
     .map((key) => `${key}=${labels[key]}`)

@@ -55,17 +55,17 @@ export function renderTree({ NodeID, Hostname, Client, Actors, More, Error }: Tr
 /** Returns a row for each actor, below its parent. An address segment that has no actor gets a row with only its name. */
 function rowsOf(actors: readonly ActorRow[]): readonly (readonly string[])[] {
   const rows: (readonly string[])[] = [];
-  const seen = new Set<string>();
+  const shownAddresses = new Set<string>();
   for (const actor of actors) {
     const names = actor.Address.split('/');
-    const named = (depth: number): string => `${'  '.repeat(depth)}${names[depth]}`;
+    const indentedName = (depth: number): string => `${'  '.repeat(depth)}${names[depth]}`;
     for (let depth = 0; depth < names.length - 1; depth++) {
       const place = names.slice(0, depth + 1).join('/');
-      if (!seen.has(place)) rows.push([named(depth)]);
-      seen.add(place);
+      if (!shownAddresses.has(place)) rows.push([indentedName(depth)]);
+      shownAddresses.add(place);
     }
-    seen.add(actor.Address);
-    rows.push([named(names.length - 1), ...cellsOf(actor)]);
+    shownAddresses.add(actor.Address);
+    rows.push([indentedName(names.length - 1), ...cellsOf(actor)]);
   }
   return rows;
 }

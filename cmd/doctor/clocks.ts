@@ -18,13 +18,13 @@ export function clockFinding(name: string, aheadMs: number | undefined): Finding
 
 /** Compares the other nodes' clocks with that of the node `self`. `trees` is the data of `natswarm tree`, which has clock offsets. */
 export function skewChecks(trees: readonly TreeOfNode[], self: string): readonly PeerChecks[] {
-  const own = trees.find(({ NodeID }) => NodeID === self)?.ClockOffsetMs ?? 0;
+  const ownOffsetMs = trees.find(({ NodeID }) => NodeID === self)?.ClockOffsetMs ?? 0;
   return trees
     .filter(({ NodeID }) => NodeID !== self && NodeID !== '')
     .map(({ NodeID, Hostname, ClockOffsetMs: offset, Error: error }) => ({
       node: NodeID,
       name: Hostname,
       isSilent: error !== undefined,
-      findings: [clockFinding(Hostname, offset === undefined ? undefined : offset - own)],
+      findings: [clockFinding(Hostname, offset === undefined ? undefined : offset - ownOffsetMs)],
     }));
 }

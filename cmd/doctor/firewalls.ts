@@ -20,11 +20,11 @@ export async function firewallFindings(
 ): Promise<readonly Finding[]> {
   const gates = (await new HostFirewall(run).gates(names)).filter((gate) => gate.dropsByDefault);
   const tunnelBlockers = devices.includes(names.tunnel) ? gates.filter(blocksTunnel) : [];
-  const closed = gates.filter(blocksClients);
-  const hasPorts = closed.length > 0 && (await publishesPorts(run));
+  const clientBlockers = gates.filter(blocksClients);
+  const hasPorts = clientBlockers.length > 0 && (await publishesPorts(run));
   return [
     ...(tunnelBlockers.length > 0 ? tunnelBlockers.map(tunnelFinding) : [outboundFinding(gates)]),
-    ...closed.map((gate) => clientsFinding(gate, hasPorts)),
+    ...clientBlockers.map((gate) => clientsFinding(gate, hasPorts)),
   ];
 }
 

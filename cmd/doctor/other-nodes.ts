@@ -133,36 +133,36 @@ export async function networkChecks(
   const tables = new TableStore(new TableFiles(tablesDir), new ClusterNames());
   const nodes = new Map<string, NodeRow>();
   /** This node's own address on the ingress network, which other networks cannot reach. */
-  let own: string | undefined;
+  let ownIngressAddr: string | undefined;
   /** The address at which this machine receives overlay traffic. */
   let ownAddr: string | undefined;
   let dataPort = 0;
   /** The nodes on encrypted networks, and whether each has WireGuard. */
-  const encrypted = new Map<string, boolean>();
+  const hasWireguardByNode = new Map<string, boolean>();
   for (const table of tables.all()) {
     ownAddr ??= table.get('node', self)?.addr;
     // an encrypted ingress network does not use the data path port
     if (table.network?.isIngress && !table.network.isEncrypted && !table.hasNo('service'))
-      own = table.get('node', self)?.mesh?.address;
+      ownIngressAddr = table.get('node', self)?.mesh?.address;
     dataPort = table.network?.dataPort ?? dataPort;
     for (const node of table.all('node')) {
       if (node.id !== self) nodes.set(node.id, { ...nodes.get(node.id), ...node });
       if (table.network?.isEncrypted === true || node.encryptsTraffic)
-        encrypted.set(node.id, node.wireguardKey !== undefined);
+        hasWireguardByNode.set(node.id, node.wireguardKey !== undefined);
     }
   }
-  const all = [...nodes.values()].map(async ({ id, addr, mesh }): Promise<PeerChecks> => {
+  const peerChecks = [...nodes.values()].map(async ({ id, addr, mesh }): Promise<PeerChecks> => {
     const peer = { node: id, name: addr };
     if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
       return { ...peer, isSilent: false, findings: [addressFamilyFinding(addr, ownAddr)] };
     const checks: Promise<Finding>[] = [];
     // `mesh` is the peer's place in the routing mesh: its ingress address, and the index that determines its WireGuard tunnel address.
-    if (mesh?.address && own)
-      checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, own));
+    if (mesh?.address && ownIngressAddr)
+      checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, ownIngressAddr));
     // The tunnel is probed only if this node has WireGuard. If it does not, the check of this machine reports that.
-    if (mesh && encrypted.has(id) && encrypted.get(self))
+    if (mesh && hasWireguardByNode.has(id) && hasWireguardByNode.get(self))
       checks.push(
-        encrypted.get(id)
+        hasWireguardByNode.get(id)
           ? udpPathFinding(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
           : Promise.resolve(withoutWireguard(addr)),
       );
@@ -186,7 +186,7 @@ export async function networkChecks(
   const routes = await linuxMachine(tablesDir).routes();
   const exposure = exposureFinding([...(tables.nodes()?.all('node') ?? [])], self);
   const findings = [...rangeFindings(networks, routes), exposure];
-  return { findings, peers: withoutFormerNodes(await Promise.all(all), ownAddr) };
+  return { findings, peers: withoutFormerNodes(await Promise.all(peerChecks), ownAddr) };
 }
 
 /** Drops failing nodes whose address a working node has. A server that rejoins leaves such a stale node, which responds to no probe. */
@@ -217,11 +217,11 @@ const withoutWireguard = (addr: string): Finding => ({
   todo: 'run natswarm doctor on that node',
 });
 
-const addressFamilyFinding = (addr: string, own: string): Finding => ({
+const addressFamilyFinding = (addr: string, ownAddr: string): Finding => ({
   id: 'address-family',
   of: `route to ${addr}`,
   verdict: 'bad',
-  said: `this node is at ${own}: networks cannot connect IPv4 and IPv6 nodes`,
+  said: `this node is at ${ownAddr}: networks cannot connect IPv4 and IPv6 nodes`,
   todo: 'give all nodes addresses of the same family: --advertise-addr, or --data-path-addr for the networks only',
 });
 
@@ -231,11 +231,11 @@ async function udpPathFinding(
   port: number,
   kind: 'overlay' | 'encrypted',
   inner: string,
-  own?: string,
+  sourceAddr?: string,
 ): Promise<Finding> {
   const check = { id: `${kind}-port`, of: `${addr}:${port}/udp` };
   const what = `${kind} networks`;
-  if ((await probeTcp(inner, probePort, own)) !== 'no response')
+  if ((await probeTcp(inner, probePort, sourceAddr)) !== 'no response')
     return { ...check, verdict: 'ok', said: `traffic for ${what} passes in both directions` };
   return {
     ...check,

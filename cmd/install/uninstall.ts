@@ -129,7 +129,7 @@ async function removeContainers(engine: string): Promise<void> {
 }
 
 /** The paths that may remain after an uninstall, each with its explanation. */
-const places = [
+const leftoverPaths = [
   [join(stateDir, 'node.json'), 'this host rejoins its swarm if natswarm is started again'],
   ['/etc/natswarm', 'settings'],
   ['/etc/default/natswarm', 'settings'],
@@ -144,7 +144,7 @@ const liveRestoreWarning = `the engine’s live-restore setting, which Docker’
 /** Lists what the uninstall leaves in place, with the commands that remove it. */
 async function leftoverLines(engine: string): Promise<readonly string[]> {
   const ids = await taskContainerIds(engine);
-  const lines = places.filter(([path]) => existsSync(path)).map((place) => place.join(': '));
+  const lines = leftoverPaths.filter(([path]) => existsSync(path)).map((place) => place.join(': '));
   if (ids === undefined) lines.unshift(`containers of the swarm, if any: no engine at ${engine}`);
   else if (ids.length > 0)
     lines.unshift(

@@ -11,7 +11,7 @@ import type { Catalog } from './catalog.ts';
 /** The time limit for searching the event history, ms. A long history is searched only in part. */
 const searchMs = 3_000;
 const namesShown = 5;
-const only = lifeActions.map((action) => `task.${action}`).join(',');
+const eventTypes = lifeActions.map((action) => `task.${action}`).join(',');
 
 /** Warns of the selected tasks that ran in the period and have been deleted. Never rejects. */
 export async function warnOfDeleted(
@@ -23,18 +23,18 @@ export async function warnOfDeleted(
   const deleted = new DeletedTasks(catalog.targets, until, new Set(catalog.tasks.keys()));
   // The event history says nothing about the time before this, ms. For that part of the period, deletions are guessed from task ages.
   let unknownUntil = Number.POSITIVE_INFINITY;
-  let isSearched = true;
+  let isSearchComplete = true;
   try {
     unknownUntil = await search(client, since, (event) => deleted.add(event));
   } catch {
-    isSearched = false;
+    isSearchComplete = false;
   }
   const counts = [...deleted.counts].map(([name, count]) => `${count} of ${name}`);
   const advice =
     'Their logs are gone; "docker swarm update --task-history-limit" keeps more tasks, and the label natswarm.job.retain keeps jobs longer.';
   if (counts.length > 0)
     showWarning(
-      `tasks that ran in this period were deleted (${isSearched ? '' : 'at least '}${listed(counts, namesShown)}). ${advice}`,
+      `tasks that ran in this period were deleted (${isSearchComplete ? '' : 'at least '}${listed(counts, namesShown)}). ${advice}`,
     );
   const unknown = { from: since, to: unknownUntil };
   const guessed = catalog.services
@@ -55,7 +55,7 @@ async function search(
   add: (event: TaskEvent) => void,
 ): Promise<number> {
   let isWhole = true;
-  for await (const page of pastPages((path) => client.get(path), { since, only })) {
+  for await (const page of pastPages((path) => client.get(path), { since, only: eventTypes })) {
     for (const event of page.events) add({ ...event, data: event.data as TaskEvent['data'] });
     isWhole &&= page.isWhole;
   }

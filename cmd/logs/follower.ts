@@ -54,7 +54,7 @@ export class Follower {
   /** The IDs of the tasks that have ended and were read to their end. */
   #finished = new Set<string>();
   /** The IDs of the tasks whose failed health check was shown. */
-  #checked = new Set<string>();
+  #healthCheckShown = new Set<string>();
   /** The recently deleted tasks by ID. */
   readonly #deleted = new Map<string, LogTask>();
   /** The IDs of the nodes that were reported as unreachable, and have sent nothing since. */
@@ -72,7 +72,7 @@ export class Follower {
 
   /** Opens the streams. Call it before reading the past lines, so that no line falls between the two. */
   async open(): Promise<void> {
-    const live = this.#catalog.services.filter(({ ID }) => this.#isLive(ID));
+    const live = this.#catalog.services.filter(({ ID }) => this.#hasActiveTasks(ID));
     await Promise.all(live.map(({ ID }) => this.#reads.run(() => this.#open(ID, overlapPieces))));
     // a task that has started meanwhile has past lines too
     await this.#catalog.refresh();
@@ -86,7 +86,7 @@ export class Follower {
     for (const task of this.#catalog.tasks.values()) {
       const isRead = hasEnded(task) && !unavailable.has(task.NodeID);
       if (isRead || this.#source.stoppedBeforePeriod(task)) this.#finished.add(task.ID);
-      if (task.Status.Reason === 'unhealthy') this.#checked.add(task.ID);
+      if (task.Status.Reason === 'unhealthy') this.#healthCheckShown.add(task.ID);
     }
     this.#followServices();
     const events = filtered('/events', { scope: ['swarm'], type: ['task', 'service'] });
@@ -123,35 +123,35 @@ export class Follower {
   }
 
   async #refresh(): Promise<void> {
-    const before = this.#catalog.tasks;
+    const previousTasks = this.#catalog.tasks;
     await this.#catalog.refresh(Number.POSITIVE_INFINITY);
     const { tasks, services } = this.#catalog;
-    for (const [id, task] of before)
+    for (const [id, task] of previousTasks)
       if (!tasks.has(id)) setNewest(this.#deleted, id, task, deletedTasksMax);
     this.seen.keep({ has: (id) => tasks.has(id) || this.#deleted.has(id) });
     this.#finished = this.#finished.intersection(tasks);
-    this.#checked = this.#checked.intersection(tasks);
+    this.#healthCheckShown = this.#healthCheckShown.intersection(tasks);
     // Deleted tasks cannot be read again, so the stream of a service that is removed or scaled to zero is left to deliver their last lines.
     for (const { ID } of services) {
       // "Evidence" is the failed tasks that the swarm keeps only for their logs.
       const isScaledDown =
-        withoutEvidence(this.#catalog.tasksOf(ID)).length === 0 && !this.#isForTasks;
-      if (!this.#isLive(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
+        withoutEvidence(this.#catalog.tasksOf(ID)).length === 0 && !this.#selectsOnlyTasks;
+      if (!this.#hasActiveTasks(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
     }
     for (const task of tasks.values()) {
-      if (task.Status.Reason !== 'unhealthy' || this.#checked.has(task.ID)) continue;
-      this.#checked.add(task.ID);
+      if (task.Status.Reason !== 'unhealthy' || this.#healthCheckShown.has(task.ID)) continue;
+      this.#healthCheckShown.add(task.ID);
       this.#spawn(this.#reads.run(async () => this.#print(await this.#source.healthLines(task))));
     }
     this.#followServices();
   }
 
   /** Reports whether only individual tasks are selected. */
-  get #isForTasks(): boolean {
+  get #selectsOnlyTasks(): boolean {
     return this.#catalog.targets.every(({ task }) => task !== undefined);
   }
 
-  #isLive(serviceId: string): boolean {
+  #hasActiveTasks(serviceId: string): boolean {
     return !this.#catalog.tasksOf(serviceId).every(hasEnded);
   }
 
@@ -178,7 +178,7 @@ export class Follower {
 
   async #followService(id: string): Promise<void> {
     const { signal } = this.#stopping;
-    while (!signal.aborted && this.#isLive(id)) {
+    while (!signal.aborted && this.#hasActiveTasks(id)) {
       const { log, closing } = this.#streams.get(id) ?? (await this.#open(id));
       await this.#relay(log).catch((error: unknown) => {
         if (!closing.signal.aborted) throw error;
@@ -199,7 +199,7 @@ export class Follower {
   async #open(serviceId: string, tail = Number.POSITIVE_INFINITY): Promise<Stream> {
     const closing = new AbortController();
     const [only, ...others] = this.#catalog.tasksOf(serviceId);
-    const isOneTask = others.length === 0 && this.#isForTasks;
+    const isOneTask = others.length === 0 && this.#selectsOnlyTasks;
     const of = (isOneTask && only) || serviceId;
     const log = await this.#source.open({ of, tail, follow: true, signal: closing.signal });
     this.#streams.set(serviceId, { log, closing });

@@ -21,8 +21,8 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
   const client = new Client(await findHost(flags.host));
   // This request for past events only checks that the swarm has a leader. Without one, it fails after a single wait, whereas each list
   // request would wait too, and then return outdated state.
-  const hasLeader = client.get(pastPath({ since: Date.now() }));
-  const [catalog] = await Promise.all([Catalog.of(client, words), hasLeader]);
+  const leaderCheck = client.get(pastPath({ since: Date.now() }));
+  const [catalog] = await Promise.all([Catalog.of(client, words), leaderCheck]);
   await catalog.refresh();
   const source = new LogSource(client, since, until);
   const isFollowing = flags.follow === true && source.period.until > Date.now();
@@ -43,10 +43,10 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
     warnOfDeleted(client.host, catalog, { ...source.period, since: from });
   // Warns about deleted tasks whose lines are missing. If `--tail` cuts lines off, only the time since the first printed line matters, so
   // that warning has to wait until the lines are printed.
-  const warned = Number.isFinite(tail) ? undefined : warn(source.period.since);
+  const earlyWarning = Number.isFinite(tail) ? undefined : warn(source.period.since);
   const first = await printPast(past, catalog, format);
   const from = past.isCut ? first : source.period.since;
-  await Promise.all([warned ?? (from === undefined || warn(from)), follower?.run(format)]);
+  await Promise.all([earlyWarning ?? (from === undefined || warn(from)), follower?.run(format)]);
   if (!source.isComplete) process.exitCode = 1;
   return undefined;
 }

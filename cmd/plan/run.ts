@@ -40,10 +40,10 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
   const rows = await rowsOf(daemon, steps, options, verdict);
   // `kept` means that the project has a value which `natswarm secret update` has since replaced. `natswarm deploy` keeps the newer value
   // and warns. `docker stack deploy` refuses such a secret, so it gets a `!` row instead.
-  const unchangedSecrets = [...secrets].filter(
+  const keptSecrets = [...secrets].filter(
     ([, change]) => change === 'kept' && options.renewsContents,
   );
-  const secretWarnings = unchangedSecrets.map(([name]) => rotatedSecretWarning(name));
+  const secretWarnings = keptSecrets.map(([name]) => rotatedSecretWarning(name));
   // The docker CLI's warning about an unresolved image would contradict the refusal.
   showWarnings(refusal && options.isRelease ? '' : cliOutput, [...warnings, ...secretWarnings]);
   // The leader reports only its first refusal, which an existing `!` row already shows.

@@ -77,14 +77,15 @@ export const siteLines = async (api: StackApi): Promise<readonly string[]> => [
 export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
   const domains = await settledDomains(() => domainsOfStack(api), limitMs);
   // The services with a route that has failed or is still waiting.
-  const dead = new Map(
+  const unreachable = new Map(
     domains.flatMap(({ Routes }) =>
       Routes.flatMap(({ Service, Error: error, Waiting: text = error }): NamedProgress[] =>
         text === undefined ? [] : [[Service, { state: 'failed', text }]],
       ),
     ),
   );
-  if (dead.size > 0) throw new Error(await failureReport(api, 'cannot be reached', [...dead]));
+  if (unreachable.size > 0)
+    throw new Error(await failureReport(api, 'cannot be reached', [...unreachable]));
   return [...new Set(domains.flatMap(linesOf))];
 }
 

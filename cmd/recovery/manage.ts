@@ -73,9 +73,9 @@ async function untilBackedUp(client: Client): Promise<string> {
       if (now.Requested) return undefined;
       for (const { Kind, Name, Running, Status } of now.Backups)
         if (!Running || Status === 'overdue') done.add(`${Kind} ${Name}`);
-      const open = now.Backups.filter(({ Kind, Name }) => !done.has(`${Kind} ${Name}`));
-      if (open.length === 0) return now;
-      showStatus(`backing up ${listed(open.map(({ Name }) => Name))}`);
+      const unfinished = now.Backups.filter(({ Kind, Name }) => !done.has(`${Kind} ${Name}`));
+      if (unfinished.length === 0) return now;
+      showStatus(`backing up ${listed(unfinished.map(({ Name }) => Name))}`);
       return undefined;
     },
   );

@@ -66,16 +66,19 @@ export function draw(
     : [serviceTitles, filterAndSort(serviceRows(state, usage), selection)];
   const tasks = selection === undefined ? taskRows(usage) : [];
   // two empty lines and two lines of titles
-  const rest = Math.max(0, maxLines - top.length - 4);
+  const tableLines = Math.max(0, maxLines - top.length - 4);
   // The nodes get up to half of the lines, and any that the second table does not need.
-  const forNodes = Math.min(nodes.length, Math.max(Math.ceil(rest / 2), rest - rows.length));
+  const nodeLines = Math.min(
+    nodes.length,
+    Math.max(Math.ceil(tableLines / 2), tableLines - rows.length),
+  );
   const lines = [
     ...top,
     empty,
-    ...table(nodeTitles, nodes, forNodes, size.columns),
+    ...table(nodeTitles, nodes, nodeLines, size.columns),
     empty,
-    ...table(titles, rows, rest - forNodes, size.columns),
-    ...(tasks.length === 0 ? [] : [empty, ...table(taskTitles, tasks, rest, size.columns)]),
+    ...table(titles, rows, tableLines - nodeLines, size.columns),
+    ...(tasks.length === 0 ? [] : [empty, ...table(taskTitles, tasks, tableLines, size.columns)]),
   ].slice(0, maxLines);
   // the keys stay at the bottom
   if (keys.length > 0) while (lines.length < maxLines) lines.push(empty);
@@ -113,10 +116,10 @@ function problemLines({ troubles: problems, at }: State, maxLines: number): read
       { text: clean(`  ${why}`) },
     ];
   });
-  const left = problems.length - shown.length;
-  return left === 0 || maxLines < 1
+  const omittedCount = problems.length - shown.length;
+  return omittedCount === 0 || maxLines < 1
     ? lines
-    : [...lines, { text: `  … ${left} more`, colour: 'dim' }];
+    : [...lines, { text: `  … ${omittedCount} more`, colour: 'dim' }];
 }
 
 function filterAndSort(
@@ -151,11 +154,13 @@ function table(
   widths[0] = Math.min(first, Math.max(nameWidthMin, columns - needed));
   const line = (row: readonly string[]): string =>
     row.map((cell, i) => inColumn(cell, widths[i] ?? 0, isNumber(titles[i]))).join(gap);
-  const left = rows.length - shown.length;
+  const omittedCount = rows.length - shown.length;
   return [
     { text: line(titles), colour: 'bold' },
     ...shown.map((row): Line => ({ text: line(row.cells), ...(row.isWrong && { colour: 'red' }) })),
-    ...(left === 0 || maxLines < 1 ? [] : [{ text: `… ${left} more`, colour: 'dim' } as const]),
+    ...(omittedCount === 0 || maxLines < 1
+      ? []
+      : [{ text: `… ${omittedCount} more`, colour: 'dim' } as const]),
   ];
 }
 

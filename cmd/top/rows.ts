@@ -38,16 +38,16 @@ export const nodeTitles = ['NODE', 'STATE', 'CPU', 'MEMORY', 'DISK', 'TASKS'] as
 export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
   const tasks = nodes.map((): Tasks => ({ running: 0, wanted: 0 }));
   cells.node.forEach((node, cell) => {
-    const own = tasks[node];
+    const counts = tasks[node];
     const state = cells.state[cell] ?? cellState.waits;
-    if (own === undefined || (cells.service[cell] ?? -1) < 0 || state === cellState.lost) return;
-    own.wanted += 1;
-    if (doesRun(state)) own.running += 1;
+    if (counts === undefined || (cells.service[cell] ?? -1) < 0 || state === cellState.lost) return;
+    counts.wanted += 1;
+    if (doesRun(state)) counts.running += 1;
   });
   return nodes.flatMap((node, number) => {
     if (node === null) return [];
     // the last report of a lost node is outdated
-    const own = node.state === 'ready' ? load.get(number) : undefined;
+    const nodeLoad = node.state === 'ready' ? load.get(number) : undefined;
     const share = (value: number | undefined): string =>
       value === undefined ? unknown : percent(value);
     const { running, wanted } = tasks[number] ?? { running: 0, wanted: 0 };
@@ -55,13 +55,13 @@ export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
       cells: [
         clean(node.name),
         stateOf(node, number === swarm.leader),
-        share(own?.cpu),
-        share(own?.memory),
-        share(own?.disk),
+        share(nodeLoad?.cpu),
+        share(nodeLoad?.memory),
+        share(nodeLoad?.disk),
         `${running}/${wanted}`,
       ],
       isWrong: node.state !== 'ready' || node.manager === 'unreachable',
-      amounts: { ...own, tasks: running },
+      amounts: { ...nodeLoad, tasks: running },
     };
   });
 }
@@ -98,21 +98,21 @@ export function serviceRows({ services, cells }: State, usage?: UsageOverview): 
   });
   return services.flatMap((service, number) => {
     if (service === null) return [];
-    const own = running[number] ?? 0;
+    const runningCount = running[number] ?? 0;
     const cpu = (service.reservedCpus ?? 0) * (placed[number] ?? 0);
     const memory = (service.reservedMemory ?? 0) * (placed[number] ?? 0);
     const sum: Partial<ServiceUsage> = sums.get(service.name) ?? {};
     return {
       cells: [
         clean(service.name),
-        `${own}/${service.wanted}`,
+        `${runningCount}/${service.wanted}`,
         ...(usageWords(sum) ?? unknownUsage),
         reserved(cpu, memory),
         clean(tagOf(service.image)),
         progressOf(service),
       ],
-      isWrong: !isJob(service) && !isUpdating(service) && own < service.wanted,
-      amounts: { ...sum.used, tasks: own },
+      isWrong: !isJob(service) && !isUpdating(service) && runningCount < service.wanted,
+      amounts: { ...sum.used, tasks: runningCount },
     };
   });
 }

@@ -28,19 +28,19 @@ export async function restoreNode(
   options: VolumeOptions,
 ): Promise<string> {
   // A home is the copy that holds a volume's data. It may be `missing` from its node, or `abandoned` by tasks that continued elsewhere.
-  const isLost = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
+  const isHomeOnNode = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
     [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
   const all = await client.call('volume.list', {});
   const volumes = new Map(
-    all.filter((one) => !one.Orphaned && one.Copies.some(isLost)).map((one) => [one.ID, one]),
+    all.filter((one) => !one.Orphaned && one.Copies.some(isHomeOnNode)).map((one) => [one.ID, one]),
   );
-  const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isLost));
+  const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isHomeOnNode));
   // Rejects if there is no such node.
   if (volumes.size === 0) await client.get(`/nodes/${encodeURIComponent(from)}`);
   // If the node is up and has its data, this shows what a restore would replace, and refuses without `--overwrite`.
   if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite) {
     for (const { ID, Copies } of volumes.values()) {
-      for (const { Size, State } of Copies.filter(isLost))
+      for (const { Size, State } of Copies.filter(isHomeOnNode))
         progress(
           `Volume ${volumeDisplayName(ID)} on ${from}: ${sizeText(Size)}, currently ${State}`,
         );
@@ -55,11 +55,11 @@ export async function restoreNode(
   if (Enabled)
     await restoreImages(client).catch((error: unknown) => failures.push(errorText(error)));
   // Volumes that share a service or a backup job form a group, which is restored to one node.
-  const tiesOf = (name: string): readonly string[] => {
+  const usersOf = (name: string): readonly string[] => {
     const { Copies = [], BackupJob = [] } = volumes.get(name) ?? {};
     return [BackupJob, ...Copies.map(({ Users }) => Users)].flat();
   };
-  for (const names of connectedGroups([...volumes.keys()], tiesOf)) {
+  for (const names of connectedGroups([...volumes.keys()], usersOf)) {
     const group = names.flatMap((name) => volumes.get(name) ?? []);
     const targets = options.to
       ? [options.to]

@@ -186,7 +186,7 @@ function originsOf(
   if (deployed && change?.from.startsWith('/')) return mountedOrigins(change.from, deployed, swarm);
 
   const { stack, services, tracked, here } = swarm;
-  const own = new Set([
+  const stackServiceNames = new Set([
     ...Object.keys(project.services ?? {}).map((name) => `${stack}_${name}`),
     ...services.map(({ Spec }) => Spec.Name),
   ]);
@@ -198,14 +198,15 @@ function originsOf(
     // the new one.
     if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
     if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
-    const fitting = homes.filter(({ Users, FormerUsers = [], Available }) => {
-      if (!isSamePath) return [...Users, ...FormerUsers].some((user) => own.has(user));
-      const belongsToOtherStack = Users.some((user) => !own.has(user));
+    const originHomes = homes.filter(({ Users, FormerUsers = [], Available }) => {
+      if (!isSamePath)
+        return [...Users, ...FormerUsers].some((user) => stackServiceNames.has(user));
+      const belongsToOtherStack = Users.some((user) => !stackServiceNames.has(user));
       // A deployed service waits for the restore of a lost home.
       const awaitsRestore = !Available && Users.length > 0;
       return !belongsToOtherStack && !awaitsRestore;
     });
-    return fitting.map((home) => originAt(record.Path ?? '', record, home, swarm));
+    return originHomes.map((home) => originAt(record.Path ?? '', record, home, swarm));
   });
 }
 

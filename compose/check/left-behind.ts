@@ -76,21 +76,21 @@ export function leftBehindWarnings(
   const sourcesOf = ({ volumes = [] }: ComposeService): readonly string[] =>
     volumes.map((mount) => sourceOf(stack, mount));
   // Tracked directories have a `Path`. The volumes that replace project directories are named `STACK_dir-…`.
-  const places = tracked.filter(
+  const trackedDirectories = tracked.filter(
     ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
   );
   // A "user" of a volume or directory is a service that mounts it. It is dropped if it is of this stack, but no longer in the file.
   const isDropped = (user: string): boolean =>
     user.startsWith(`${stack}_`) && !Object.hasOwn(wanted, user.slice(stack.length + 1));
   return Object.entries(wanted).flatMap(([name, service]) => {
-    const own = `${stack}_${name}`;
-    const deployed = services.find(({ Spec }) => Spec.Name === own);
+    const fullName = `${stack}_${name}`;
+    const deployed = services.find(({ Spec }) => Spec.Name === fullName);
     // a new service with data may be a renamed one
     const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
     // The first kind of warning: the service has another source at the same target.
     const changed = changedPaths(service, deployed, before);
     const changedWarnings = changed.map((change) => {
-      const home = places
+      const home = trackedDirectories
         .find(({ Path }) => Path === change.from)
         ?.Copies.find(({ State }) => State === 'live');
       return `Warning: ${changedMountText(name, change, home && ` on node ${home.Hostname}`)}.`;
@@ -98,7 +98,7 @@ export function leftBehindWarnings(
     // The second kind: no mount leads to the data any more, not even through a symbolic link or a parent directory. It is given if this
     // service has used the data, or if a dropped service has, this one may be its new name, and no other service takes the data over.
     const resolved = sourcesOf(service).map(resolve);
-    const droppedWarnings = places
+    const unmountedWarnings = trackedDirectories
       .filter(
         ({ ID, Path = ID }) =>
           !changed.some(({ from }) => from === Path) && !resolved.includes(resolve(Path)),
@@ -113,11 +113,11 @@ export function leftBehindWarnings(
         const { ID, Path = ID, Copies } = place;
         return Copies.flatMap(({ State, Hostname, Users, FormerUsers = [] }) => {
           const user = [...Users, ...FormerUsers].find(
-            (one) => one === own || (mayBeRenamed && isUnused && isDropped(one)),
+            (one) => one === fullName || (mayBeRenamed && isUnused && isDropped(one)),
           );
           return State === 'live' && user ? startsWithoutText(name, Path, Hostname, user) : [];
         });
       });
-    return [...changedWarnings, ...droppedWarnings];
+    return [...changedWarnings, ...unmountedWarnings];
   });
 }

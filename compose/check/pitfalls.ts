@@ -80,7 +80,7 @@ export function noteContainerNames(
 ): void {
   const { environment, command, entrypoint, healthcheck } = service;
   const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
-  const given = namesKnownTo(service, services);
+  const resolvableNames = namesKnownTo(service, services);
   // Looks at each word that could be a host name. A word after a single slash is part of a path, and is skipped.
   for (const word of new Set(
     texts
@@ -91,15 +91,17 @@ export function noteContainerNames(
     // Splits `shop-db-1`, or `shop-db-1.shop_default`, into the container name, its part `shop-db`, and the replica number.
     const [, name, head = '', number] =
       /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
-    if (given.some((one) => one?.toLowerCase() === name) || name === undefined) continue;
-    for (const [key, { scale, deploy, 'x-original-name': own = key }] of Object.entries(services))
+    if (resolvableNames.some((one) => one?.toLowerCase() === name) || name === undefined) continue;
+    for (const [key, { scale, deploy, 'x-original-name': composeName = key }] of Object.entries(
+      services,
+    ))
       if (
-        ['-', '_'].some((sign) => head.endsWith(sign + own.toLowerCase())) &&
+        ['-', '_'].some((sign) => head.endsWith(sign + composeName.toLowerCase())) &&
         Number(number) <= (deploy?.replicas ?? scale ?? 1)
       )
         note(
           word,
-          `if this means a container of ${own}, use the name ${own}; Compose’s container names do not resolve`,
+          `if this means a container of ${composeName}, use the name ${composeName}; Compose’s container names do not resolve`,
         );
   }
 }

@@ -54,15 +54,17 @@ export async function refuseUnplaceable(
     .filter(({ Name }) => corrected.some(({ name }) => name === Name));
   const forecast = await api.call('volume.placement', { services: specs.map(withProbeMount) });
   const refusals = corrected.flatMap(({ id, name, correction }) => {
-    const waiting = forecast
+    const wouldBePending = forecast
       .filter(({ task }) => task.replace(/\.[^.]+$/, '') === name)
       // a global service's task has its node even if it cannot run there
       .filter(({ node, reason }) => node === undefined || !reason.endsWith(probeMount.Source));
-    const pending = tasks.filter(
+    const alreadyPending = tasks.filter(
       ({ ServiceID, DesiredState, Status }) =>
         ServiceID === id && DesiredState === 'running' && Status.State === 'pending',
     );
-    return waiting.length > pending.length ? `${name} (${correction}): ${waiting[0]?.reason}` : [];
+    return wouldBePending.length > alreadyPending.length
+      ? `${name} (${correction}): ${wouldBePending[0]?.reason}`
+      : [];
   });
   if (refusals.length > 0)
     throw new Error(

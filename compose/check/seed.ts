@@ -73,8 +73,11 @@ export async function changesSince(seed: Seed, source: Source): Promise<readonly
   };
   // Characters 1 to 7 of a fingerprint are the hash of the path.
   const recorded = seed.filter((one) => one.startsWith('t')).map((one) => one.slice(1, 8));
-  const gone = without(recorded, [...tracked.keys(), ...(source.separate ?? [])]);
+  const noLongerTracked = without(recorded, [...tracked.keys(), ...(source.separate ?? [])]);
   // After `git rm --cached`, a file is untracked, but not deleted.
-  const deleted = gone.length > 0 ? without(gone, await untrackedPaths(source.dir, 'all')) : [];
+  const deleted =
+    noLongerTracked.length > 0
+      ? without(noLongerTracked, await untrackedPaths(source.dir, 'all'))
+      : [];
   return deleted.length > 0 ? [...changed, counted(deleted.length, 'deleted file')] : changed;
 }

@@ -36,8 +36,8 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
     ({ Spec }) => !Object.hasOwn(wanted, Spec.Name.slice(stack.length + 1)),
   );
   return Object.entries(wanted).flatMap(([name, service]) => {
-    const [own, mounts] = [`${stack}_${name}`, mountsOf(service)];
-    const deployed = services.find(({ Spec }) => Spec.Name === own);
+    const [fullName, mounts] = [`${stack}_${name}`, mountsOf(service)];
+    const deployed = services.find(({ Spec }) => Spec.Name === fullName);
     // A new service may be a renamed one.
     const written = deployed
       ? namedVolumesOf(deployed, swarm)
@@ -45,11 +45,11 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
           ...namedVolumesOf(one, swarm),
           ...anonymousVolumesOf(one, mounts, swarm),
         ]);
-    const earlier = written.filter(
+    const noLongerMounted = written.filter(
       ({ Source }) => !mounts.some((mount) => mount.Source === Source),
     );
     // The first kind of warning: another volume is mounted at the same target, and no node has data for it yet.
-    const changes = changedMounts(earlier, mounts);
+    const changes = changedMounts(noLongerMounted, mounts);
     const changedWarnings = changes
       .filter(({ to }) => !hasHome(tracked, to))
       .map((change) => {
@@ -57,11 +57,11 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
         return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
       });
     // The second kind: a volume is no longer mounted at all. For a service that is not deployed, the swarm's record of former users tells.
-    const unmounted = (deployed ? earlier : volumesBeforeRemoval(own, mounts, swarm))
+    const unmounted = (deployed ? noLongerMounted : volumesBeforeRemoval(fullName, mounts, swarm))
       .filter(({ Source }) => !changes.some(({ from }) => from === Source))
       .flatMap(({ Source }) =>
         liveCopiesOf(tracked, Source).map(({ Hostname }) =>
-          startsWithoutText(name, Source, Hostname, own),
+          startsWithoutText(name, Source, Hostname, fullName),
         ),
       );
     return [...new Set([...changedWarnings, ...unmounted])];

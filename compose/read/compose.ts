@@ -74,34 +74,47 @@ export async function readProject(
   scratchDir: string,
 ): Promise<ReadProject> {
   const projectDir = projectDirOf(file);
-  const common = envFile.flatMap((one) => ['--env-file', one]);
-  const chosen = [
+  const envFileArgs = envFile.flatMap((one) => ['--env-file', one]);
+  const projectArgs = [
     ...file.flatMap((one) => ['--file', one]),
     ...profile.flatMap((one) => ['--profile', one]),
     ...(name === undefined ? [] : ['--project-name', composeName(name)]),
   ];
-  const { code, stdout, stderr } = await run(compose, [...common, ...chosen, ...printConfigArgs], {
-    input,
-  });
+  const { code, stdout, stderr } = await run(
+    compose,
+    [...envFileArgs, ...projectArgs, ...printConfigArgs],
+    {
+      input,
+    },
+  );
   const lines = stderr.split('\n').flatMap((line) => plainLine(line));
   if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
   // Compose drops the secrets that only the proxy's route labels name, because it takes them for unused. A further run recovers them.
   if (routeSecretsIn(project).length > 0) {
     const read = async (...args: readonly string[]): Promise<ComposeProject | undefined> => {
-      const outcome = await run(compose, [...common, ...args], { input });
+      const outcome = await run(compose, [...envFileArgs, ...args], { input });
       return outcome.code === 0 ? (JSON.parse(outcome.stdout) as ComposeProject) : undefined;
     };
-    let all = await read(...chosen, '--all-resources', ...printConfigArgs);
-    if (all === undefined) {
+    let withUnusedSecrets = await read(...projectArgs, '--all-resources', ...printConfigArgs);
+    if (withUnusedSecrets === undefined) {
       // Compose 2.26 prints unused secrets only without interpolation, so a second project has to use them.
-      const named = [...chosen, '--project-name', project.name ?? ''];
+      const named = [...projectArgs, '--project-name', project.name ?? ''];
       const raw = await read(...named, ...printConfigArgs, '--no-interpolate');
-      const using = join(scratchDir, 'secrets.json');
-      writeFileSync(using, JSON.stringify(usingRouteSecrets(project, raw?.secrets, projectDir)));
-      all = await read('--project-directory', projectDir, '--file', using, ...printConfigArgs);
+      const secretsFile = join(scratchDir, 'secrets.json');
+      writeFileSync(
+        secretsFile,
+        JSON.stringify(usingRouteSecrets(project, raw?.secrets, projectDir)),
+      );
+      withUnusedSecrets = await read(
+        '--project-directory',
+        projectDir,
+        '--file',
+        secretsFile,
+        ...printConfigArgs,
+      );
     }
-    project = withRouteSecrets(project, { ...all?.secrets, ...project.secrets });
+    project = withRouteSecrets(project, { ...withUnusedSecrets?.secrets, ...project.secrets });
   }
   const variables = variablesOf(project);
   if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
@@ -112,7 +125,7 @@ export async function readProject(
   const valuesProject = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
   writeFileSync(valuesFile, JSON.stringify(valuesProject));
   const place = ['--project-directory', projectDir, '--file', valuesFile];
-  const filled = await run(compose, [...common, ...place, ...printConfigArgs]);
+  const filled = await run(compose, [...envFileArgs, ...place, ...printConfigArgs]);
   if (filled.code !== 0) throw new Error(filled.stderr.split('\n').flatMap(plainLine).join('\n'));
   const { 'x-values': values } = JSON.parse(filled.stdout) as {
     readonly 'x-values': Readonly<Record<string, string>>;

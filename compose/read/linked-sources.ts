@@ -48,7 +48,7 @@ export function withKnownSources(
   deployed: ApiService | undefined,
   known: readonly KnownDirectory[],
 ): ComposeService {
-  const present = (deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).map(
+  const deployedSources = (deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).map(
     ({ Source }) => Source,
   );
   const volumes = service.volumes?.map((mount) => {
@@ -57,12 +57,20 @@ export function withKnownSources(
     const isHere = mount['x-project-path'] !== undefined && !mount['x-on-pinned-node'];
     if (!isHere) return mount;
     const real = resolvedPath(given, []);
-    const same = known.find((one) => isWithin(real, one.real));
+    const trackedDir = known.find((one) => isWithin(real, one.real));
     // The mount stays if it leads to no tracked directory, already uses the tracked path, or is deployed with this source.
-    if (same === undefined || isWithin(given, same.path) || present.includes(given)) return mount;
+    if (
+      trackedDir === undefined ||
+      isWithin(given, trackedDir.path) ||
+      deployedSources.includes(given)
+    )
+      return mount;
     // A real path is left alone, because the tracked link may later point elsewhere.
     if (real === given) return mount;
-    const source = join(same.path, relative(same.real, real)).replaceAll('$', () => '$$');
+    const source = join(trackedDir.path, relative(trackedDir.real, real)).replaceAll(
+      '$',
+      () => '$$',
+    );
     return { ...mount, source, 'x-on-pinned-node': true };
   });
   return volumes ? { ...service, volumes } : service;

@@ -101,9 +101,9 @@ export function filesOf(
   const root = pathOfMount(mount);
   const files: ProjectFile[] = [];
   // The loop also visits the entries that it appends, and so walks the whole tree.
-  const open = [root];
-  for (const path of open) {
-    if (open.length > sentMax.files * 2)
+  const paths = [root];
+  for (const path of paths) {
+    if (paths.length > sentMax.files * 2)
       return { obstacle: `it has more than ${sentMax.files} files` };
     const stats = statSync(path, { throwIfNoEntry: false });
     const shown = path === root ? 'it' : relative(root, path);
@@ -111,7 +111,7 @@ export function filesOf(
     if (path !== root && !isWithin(realPath(path), realPath(projectDir)))
       return { obstacle: `${shown} leads out of the project` };
     if (stats.isDirectory())
-      open.push(
+      paths.push(
         ...readdirSync(path)
           .map((name) => join(path, name))
           .filter((one) => !skipped.includes(one) && !isMetadataFile(one, existsSync)),

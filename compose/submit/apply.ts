@@ -40,16 +40,16 @@ export async function applyStack(
   const { send, removeFiles, interruption, detach, rollbackOnFailure, printLine, warn } = options;
   const { stack } = api;
   // The snapshot exists only with `--rollback-on-failure`, so its presence stands for that flag below.
-  const before = rollbackOnFailure === true ? await snapshotStack(api) : undefined;
+  const snapshot = rollbackOnFailure === true ? await snapshotStack(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
   const parts = partsOf(content, await routeTakers(api, content));
   let lines: readonly string[];
   try {
     interruption.hold(`Interrupted; stack ${stack} may be partially deployed.`);
-    const secrets = await renewContents(api, content, before !== undefined, warn);
+    const secrets = await renewContents(api, content, snapshot !== undefined, warn);
     // While a rollback is possible, a pruned service is only stopped. It is removed at the end, once the deploy has succeeded.
     const prune = (service: ApiService): Promise<void> =>
-      before === undefined ? remove(api, service, options) : suspend(api, service);
+      snapshot === undefined ? remove(api, service, options) : suspend(api, service);
     // Services with routes are pruned last, so that a route always has a service. Those with ports go first, to free the ports.
     const isPrunedLast = ({ Spec }: ApiService): boolean =>
       httpRoutesOf(Spec.Labels) !== undefined && !Spec.EndpointSpec?.Ports?.length;
@@ -59,18 +59,18 @@ export async function applyStack(
     // secrets must not stay on the disk while the command waits
     removeFiles();
     interruption.enter(
-      `The deploy continues in the background${before === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${shellWord(stack)}" to check progress.`,
+      `The deploy continues in the background${snapshot === undefined ? '' : ' and will not be rolled back'}. Run "docker stack ps ${shellWord(stack)}" to check progress.`,
     );
     if (detach === true) return [];
     await waitForConvergence(api, options.timeout, printLine, { ignored: pruned });
     lines = await options.verify();
   } catch (error) {
-    if (before === undefined) throw error;
+    if (snapshot === undefined) throw error;
     warn(`natswarm: ${userMessage(error)}`);
     interruption.enter(`Interrupted; stack ${stack} may be partially rolled back.`);
-    throw new Error(await undo(api, before, options), { cause: error });
+    throw new Error(await undo(api, snapshot, options), { cause: error });
   }
-  if (before !== undefined) for (const service of pruned) await remove(api, service, options);
+  if (snapshot !== undefined) for (const service of pruned) await remove(api, service, options);
   return lines;
 }
 
@@ -90,10 +90,10 @@ async function remove(
 /** Rolls the stack back, waits until the failed deploy's tasks have stopped, and resolves with a description of the outcome. */
 async function undo(
   api: StackApi,
-  before: StackSnapshot,
+  snapshot: StackSnapshot,
   { printLine }: ApplyContext,
 ): Promise<string> {
-  const failures = await rollBack(api, before, printLine);
+  const failures = await rollBack(api, snapshot, printLine);
   await waitForConvergence(api, rollbackTimeoutMs, printLine, { isRollback: true });
   return failures.length === 0
     ? `${api.stack} was rolled back`

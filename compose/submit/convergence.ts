@@ -24,26 +24,29 @@ export async function waitForConvergence(
   goal: Goal,
 ): Promise<void> {
   const narrator = new Narrator(printLine);
-  let result = '';
-  let [since, last, end] = [Date.now(), Date.now(), Date.now() + limitMs];
+  let previousResult = '';
+  let [resultSince, lastPollAt, deadline] = [Date.now(), Date.now(), Date.now() + limitMs];
   await poll(async () => {
     const { all, isDraining } = await progress(api, goal);
     // as in a release, the time limit stands still while old tasks finish their requests
-    if (isDraining) end += Date.now() - last;
-    last = Date.now();
+    if (isDraining) deadline += Date.now() - lastPollAt;
+    lastPollAt = Date.now();
     narrator.show(all);
-    const open = all.filter(([, { state }]) => state !== 'done');
-    const failed = open.filter(([, { state }]) => state === 'failed');
+    const unfinished = all.filter(([, { state }]) => state !== 'done');
+    const failed = unfinished.filter(([, { state }]) => state === 'failed');
     // A deploy fails with its first failed service. A rollback goes on until no other service is still converging.
-    const hasFailed = failed.length > 0 && (!goal.isRollback || failed.length === open.length);
-    const now = hasFailed ? 'failed' : open.length === 0 ? 'done' : 'waiting';
-    if (now !== result) since = Date.now();
-    result = now;
-    const isStable = now !== 'waiting' && Date.now() - since >= stableMs;
-    if (isStable && now === 'done') return true;
+    const hasFailed =
+      failed.length > 0 && (!goal.isRollback || failed.length === unfinished.length);
+    const currentResult = hasFailed ? 'failed' : unfinished.length === 0 ? 'done' : 'waiting';
+    if (currentResult !== previousResult) resultSince = Date.now();
+    previousResult = currentResult;
+    const isStable = currentResult !== 'waiting' && Date.now() - resultSince >= stableMs;
+    if (isStable && currentResult === 'done') return true;
     if (isStable) throw new Error(await failureReport(api, 'failed', failed));
-    if (last >= end && now !== 'done')
-      throw new Error(await failureReport(api, `did not converge within ${narrator.waited}`, open));
+    if (lastPollAt >= deadline && currentResult !== 'done')
+      throw new Error(
+        await failureReport(api, `did not converge within ${narrator.waited}`, unfinished),
+      );
     return undefined;
   });
 }

@@ -18,12 +18,12 @@ export type NamedProgress = readonly [name: string, ServiceProgress];
 export const namedLine = (name: string, text: string): string =>
   text.startsWith(`${name} `) ? text : `${name}: ${text}`;
 
-const shown = { services: 3, tasks: 3, lineLength: 500 } as const;
+const shownMax = { services: 3, tasks: 3, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
 
 /** Returns the tasks that the deploy created, newest first. If some have exited, it omits the rest, which are healthy or a rollback's. */
-function ownTasks(
+function tasksOfDeploy(
   { ID, UpdateStatus, JobStatus }: Service,
   all: readonly ApiTask[],
 ): readonly ApiTask[] {
@@ -52,7 +52,7 @@ const orderAdvice = (waiting: string): string =>
   `${waiting} starts only when its dependencies are healthy. If one of them needs it to become healthy, remove that one from depends_on.`;
 
 const cleaned = (line: string): string =>
-  printableText(withoutEscapes(line).trimEnd().slice(0, shown.lineLength));
+  printableText(withoutEscapes(line).trimEnd().slice(0, shownMax.lineLength));
 
 const indented = (line: string): string => `  ${line}`;
 
@@ -65,7 +65,7 @@ async function healthLines(
   const checks = await Promise.all(
     tasks
       .filter(({ Status }) => Status.Reason === 'unhealthy' || Status.State === 'starting')
-      .slice(0, shown.tasks)
+      .slice(0, shownMax.tasks)
       .map((task) => failedCheckOf(host, name, task)),
   );
   const check = checks.find((one) => one !== undefined);
@@ -87,39 +87,39 @@ export async function failureReport(
   services: readonly NamedProgress[],
 ): Promise<string> {
   // the report is needed most when the swarm does not respond
-  const [known, tasks] = await Promise.all([
+  const [deployedServices, tasks] = await Promise.all([
     api.list<Service>('services').catch(() => []),
     api.list<ApiTask>('tasks').catch(() => []),
   ]);
   // an entry may also be a node, a site or the swarm itself
-  const serviceOf = (name: string) => known.find(({ Spec }) => Spec.Name === name);
-  const isListed = (name: string | undefined): boolean =>
+  const serviceOf = (name: string) => deployedServices.find(({ Spec }) => Spec.Name === name);
+  const isFailing = (name: string | undefined): boolean =>
     services.some(([one]) => one === name || one === `${api.stack}_${name}`);
   // Reports whether `peer` is a failing member of the same replicated database (a "quorum") that the deploy has already given new tasks.
   const hasTriedFirst = (peer: Service, { Spec }: Service): boolean =>
-    isListed(peer.Spec.Name) &&
+    isFailing(peer.Spec.Name) &&
     quorumOf(peer.Spec) === quorumOf(Spec) &&
-    ownTasks(peer, tasks).length > 0;
+    tasksOfDeploy(peer, tasks).length > 0;
   // A service is blocked if it only waits for another failing one: as a database member whose turn has not come, or because it needs that
   // service and none of its own new tasks has got past scheduling.
   const isBlocked = ([name]: NamedProgress): boolean => {
     const service = serviceOf(name);
-    if (service && isMemberSpec(service.Spec) && ownTasks(service, tasks).length === 0)
-      return known.some((peer) => hasTriedFirst(peer, service));
-    if (service === undefined || !namesNeededBy(service.Spec).some(isListed)) return false;
-    return ownTasks(service, tasks).every(
+    if (service && isMemberSpec(service.Spec) && tasksOfDeploy(service, tasks).length === 0)
+      return deployedServices.some((peer) => hasTriedFirst(peer, service));
+    if (service === undefined || !namesNeededBy(service.Spec).some(isFailing)) return false;
+    return tasksOfDeploy(service, tasks).every(
       ({ NodeID, Status }) => !NodeID || Status.State === 'pending',
     );
   };
   const causes = services.every(isBlocked) ? services : services.filter((one) => !isBlocked(one));
   const names = causes.map(([name]) => name);
-  const details = names.slice(0, shown.services).map(async (name) => {
+  const details = names.slice(0, shownMax.services).map(async (name) => {
     const service = serviceOf(name);
     if (service === undefined) return [];
-    const own = ownTasks(service, tasks);
+    const own = tasksOfDeploy(service, tasks);
     const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
     const [lines, health] = await Promise.all([
-      api.logs(ids.slice(0, shown.tasks), excerptLines.read),
+      api.logs(ids.slice(0, shownMax.tasks), excerptLines.read),
       healthLines(api, name, own),
     ]);
     const excerpt = excerptOf(lines.map(cleaned)).map(indented);

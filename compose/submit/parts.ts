@@ -24,24 +24,24 @@ export function partsOf(stack: Fields, takers: readonly string[] = []): readonly
 }
 
 /** Returns the HTTP routes in a service's labels, each as its host followed by its path. */
-const claimsIn = (labels: Labels | null | undefined): readonly string[] =>
+const routeKeysIn = (labels: Labels | null | undefined): readonly string[] =>
   (httpRoutesOf(labels) ?? []).flatMap(({ hosts, path }) => hosts.map((host) => host + path));
 
 /** Returns the services that take over a route from another service of the stack. Throws if two services in the file share a route. */
 export async function routeTakers(api: StackApi, stack: Fields): Promise<readonly string[]> {
   const wanted = new Map<string, string>();
   for (const [name, { deploy }] of servicesOf(stack))
-    for (const claim of claimsIn(deploy?.labels)) {
-      if (wanted.has(claim))
+    for (const route of routeKeysIn(deploy?.labels)) {
+      if (wanted.has(route))
         throw new Error(
-          `route ${claim} of ${name} is already in use by service ${wanted.get(claim)}`,
+          `route ${route} of ${name} is already in use by service ${wanted.get(route)}`,
         );
-      wanted.set(claim, name);
+      wanted.set(route, name);
     }
   if (wanted.size === 0) return [];
   return (await api.list<ApiService>('services')).flatMap(({ Spec }) =>
-    claimsIn(Spec.Labels)
-      .flatMap((claim) => wanted.get(claim) ?? [])
+    routeKeysIn(Spec.Labels)
+      .flatMap((route) => wanted.get(route) ?? [])
       .filter((name) => `${api.stack}_${name}` !== Spec.Name),
   );
 }

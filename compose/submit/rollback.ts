@@ -6,7 +6,7 @@ import { suspended } from '../../domain/releases/suspended.ts';
 import type { StackApi } from '../stack-api.ts';
 import { rotations } from './contents.ts';
 
-const contents = ['secrets', 'configs', 'networks'] as const;
+const nonServiceKinds = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
 const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
 
@@ -20,7 +20,7 @@ export interface StackSnapshot {
 export async function snapshotStack(api: StackApi): Promise<StackSnapshot> {
   const services = await api.list<ApiService>('services');
   const lists = await Promise.all(
-    contents.map(async (noun) =>
+    nonServiceKinds.map(async (noun) =>
       (await api.list<ApiObject>(noun)).map(
         (one) => [`${noun}/${nameOf(one)}`, idOf(one)] as const,
       ),
@@ -79,7 +79,7 @@ export async function rollBack(
       await step(Spec.Name, 'removed', api.sendRequest('DELETE', `/services/${ID}`));
     else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
   }
-  for (const noun of contents)
+  for (const noun of nonServiceKinds)
     for (const object of await api.list<ApiObject>(noun)) {
       const Name = nameOf(object);
       const id = before.others.get(`${noun}/${Name}`);

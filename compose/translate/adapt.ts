@@ -36,7 +36,7 @@ import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { DeployedStack } from '../check/replacements.ts';
 import type { StackApi } from '../stack-api.ts';
 import { type ComposeProject, stackNetworks } from './stack-file.ts';
-import { deployedAs, isEverywhere, withDataPlaced } from './stateful.ts';
+import { deployedAs, runsOnAnyNode, withDataPlaced } from './stateful.ts';
 import { withSwarmNames } from './swarm-names.ts';
 import { switchedVolumeWarnings } from '../check/switched-volumes.ts';
 import { refuseRisks, risksIn } from '../check/unsafe.ts';
@@ -69,9 +69,9 @@ export async function adaptProject(
   const { stack } = api;
   refuseTemplateDependencies(read.services ?? {});
   refuseDependencyCycle(read.services ?? {});
-  const given = withSwarmNames(read, stack);
-  requireStorable(given);
-  for (const name of Object.keys(given.services ?? {})) requireShortName(stack, name);
+  const renamedProject = withSwarmNames(read, stack);
+  requireStorable(renamedProject);
+  for (const name of Object.keys(renamedProject.services ?? {})) requireShortName(stack, name);
   const [info, swarm, services, tasks, networks] = await Promise.all([
     api.get<ApiInfo>('/info'),
     api.get<ApiObject & { readonly TrafficEncrypted?: boolean }>('/swarm'),
@@ -79,8 +79,8 @@ export async function adaptProject(
     api.list<ApiTask>('tasks'),
     api.list<ApiNetwork>('networks'),
   ]);
-  const devices = await deviceChanges(api, given, services);
-  const drifts = networkDrifts(stack, stackNetworks(given) as DeclaredNetworks, {
+  const devices = await deviceChanges(api, renamedProject, services);
+  const drifts = networkDrifts(stack, stackNetworks(renamedProject) as DeclaredNetworks, {
     networks,
     isTrafficEncrypted: swarm.TrafficEncrypted === true,
   });
@@ -89,10 +89,13 @@ export async function adaptProject(
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
   // Each `with…` step returns a changed project. First, ports get default addresses, and existing volumes keep their deployed devices.
-  const bound = await withEngineAddresses(api, given, services);
-  const plain = withVolumesFrom(withDefaultAddresses(withDeployedDevices(bound, devices)), target);
+  const withAddresses = await withEngineAddresses(api, renamedProject, services);
+  const withSharedVolumes = withVolumesFrom(
+    withDefaultAddresses(withDeployedDevices(withAddresses, devices)),
+    target,
+  );
   // Bind mounts of project paths become volumes, configs and secrets where the nodes lack the project directory.
-  const portable = withPortableMounts(withDeployedExternals(plain, target), {
+  const portable = withPortableMounts(withDeployedExternals(withSharedVolumes, target), {
     ...target,
     isRemote: options.clientDirs.length > 0,
     keepsNewBinds: allowUnsafe,
@@ -107,16 +110,20 @@ export async function adaptProject(
     const named = withOwnName(service, deployed);
     const started = withEntrypointCleared(withStartPeriod(named, deployed), deployed);
     const mounted = withTmpfsOptions(started, deployed);
-    return withExecutableConfigs(withKnownSources(mounted, deployed, known), deployed, given);
+    return withExecutableConfigs(
+      withKnownSources(mounted, deployed, known),
+      deployed,
+      renamedProject,
+    );
   });
   const project = { ...placed, services: withDirectoriesListed(completed, projectDir) };
   if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
   // The project is complete. The rest checks it against the swarm's present state.
   const resolve = (path: string): string =>
     here && isAbsolute(path) ? resolvedPath(path, known) : path;
-  const before = { ...target, tracked, resolve, holdsNothing };
-  if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, before);
-  await refuseAbsentVolumes(api, project, before);
+  const preDeployState = { ...target, tracked, resolve, holdsNothing };
+  if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, preDeployState);
+  await refuseAbsentVolumes(api, project, preDeployState);
   const { refused = [], warned = [] } = Object.groupBy(devices, ({ onlyWarns }) =>
     onlyWarns ? 'warned' : 'refused',
   );
@@ -125,18 +132,18 @@ export async function adaptProject(
   // This check comes last: its error suggests --allow-unsafe, which must not override a refusal that the user has not seen.
   if (!allowUnsafe) refuseRisks([...risks, ...unprotected]);
   for (const line of [...risks, ...warned.map(deviceChangeText)]) warn(`Warning: ${line}`);
-  for (const line of warningsOf(project, before)) warn(line);
+  for (const line of warningsOf(project, preDeployState)) warn(line);
   return { project, volumes: portable.volumes, deployed: { services, tasks }, drifts };
 }
 
-function warningsOf(project: ComposeProject, before: PreDeployState): readonly string[] {
+function warningsOf(project: ComposeProject, preDeployState: PreDeployState): readonly string[] {
   const services = Object.entries(project.services ?? {});
   return [
     ...services.flatMap(([name, service]) =>
-      isEverywhere(service) ? [] : untrackedWarnings(name, service),
+      runsOnAnyNode(service) ? [] : untrackedWarnings(name, service),
     ),
-    ...leftBehindWarnings(project, before),
-    ...switchedVolumeWarnings(project, before),
+    ...leftBehindWarnings(project, preDeployState),
+    ...switchedVolumeWarnings(project, preDeployState),
   ];
 }
 

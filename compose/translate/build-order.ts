@@ -55,7 +55,7 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
         (_, name: string) => build.args?.[name] ?? args.get(name) ?? '',
       );
   // The names that are not images: the additional contexts, and the stages so far.
-  const named = Object.keys(build.additional_contexts ?? {}).map(shortImageName);
+  const localNames = Object.keys(build.additional_contexts ?? {}).map(shortImageName);
   const used: string[] = [];
   for (const line of dockerfileOf(build).split('\n')) {
     const [instruction = '', ...words] = line.trim().split(/\s+/);
@@ -64,12 +64,13 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
     if (/^ARG$/i.test(instruction) && value !== undefined) args.set(name, expanded(value));
     const isFrom = /^FROM$/i.test(instruction);
     // A `FROM` after the target stage begins the part that is not built.
-    if (isFrom && build.target !== undefined && named.includes(shortImageName(build.target))) break;
+    if (isFrom && build.target !== undefined && localNames.includes(shortImageName(build.target)))
+      break;
     const source = isFrom ? first : /[-,=]from=([^\s,]+)/.exec(line)?.[1];
     if (source === undefined || instruction.startsWith('#')) continue;
     const image = shortImageName(expanded(source));
-    if (!named.includes(image)) used.push(image);
-    if (isFrom && stage !== undefined) named.push(shortImageName(stage));
+    if (!localNames.includes(image)) used.push(image);
+    if (isFrom && stage !== undefined) localNames.push(shortImageName(stage));
   }
   return used;
 }

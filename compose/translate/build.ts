@@ -99,10 +99,12 @@ async function buildTogether(
       }),
     );
   } finally {
-    const spent = [...ids.keys()].filter((tag) => tag.startsWith(prefix) || isAbandoned(tag));
+    const obsoleteTags = [...ids.keys()].filter(
+      (tag) => tag.startsWith(prefix) || isAbandoned(tag),
+    );
     // a later deploy removes a tag that remains
     await Promise.allSettled(
-      spent.map((tag) => api.sendRequest('DELETE', `/images/${tag}?noprune=1`)),
+      obsoleteTags.map((tag) => api.sendRequest('DELETE', `/images/${tag}?noprune=1`)),
     );
   }
 }

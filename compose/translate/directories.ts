@@ -25,7 +25,7 @@ const pinnedMountsOf = ({ volumes = [] }: ComposeService): readonly ComposeMount
   volumes.filter((mount) => mount['x-project-path'] !== undefined);
 
 /** Returns the entries that the user put in the label. A project-relative entry is resolved to its path on the pinned node. */
-function ownEntries(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
+function userEntriesOf(service: ComposeService, projectDir: string): readonly ListedDirectory[] {
   return directoriesIn(service.deploy?.labels).map(({ path: given, method }) => {
     const path = resolve(projectDir, given);
     const [innermost] = pinnedMountsOf(service)
@@ -42,9 +42,9 @@ export function withDirectoriesListed(
   services: ComposeServices,
   projectDir: string,
 ): ComposeServices {
-  const own = mapped(services, (service) => ownEntries(service, projectDir));
+  const userEntries = mapped(services, (service) => userEntriesOf(service, projectDir));
   // An entry `PATH=none` in any service excludes that directory from tracking and backups.
-  const excluded = Object.values(own)
+  const excluded = Object.values(userEntries)
     .flat()
     .flatMap(({ path, method }) => (method === 'none' ? path : []));
   const all = Object.values(services)
@@ -58,7 +58,7 @@ export function withDirectoriesListed(
       .sort((a, b) => a.length - b.length)
       .slice(0, 1);
   return mapped(services, (service, name) => {
-    const given = own[name] ?? [];
+    const given = userEntries[name] ?? [];
     const added = pinnedMountsOf(service)
       .map(sourceOf)
       .filter((source) => !given.some(({ path }) => isWithin(source, path)))

@@ -33,19 +33,19 @@ function withHostPorts(service: ComposeService): ComposeService {
   const hostPorts = ports.filter((port) => port.mode === 'host');
   if (!hostPorts.some(isBound) || mode === 'host' || mode === 'none') return service;
   // Returns the entries for the same port, including this one. They differ only in `host_ip`.
-  const twinsOf = (port: ComposePort): readonly ComposePort[] =>
+  const entriesForSamePort = (port: ComposePort): readonly ComposePort[] =>
     hostPorts.filter((other) => keyOf(other) === keyOf(port));
   // `isBound` means published on one address only. A port that is also published on all addresses needs no binding.
   const bindings = hostPorts
-    .filter((port) => twinsOf(port).every(isBound))
+    .filter((port) => entriesForSamePort(port).every(isBound))
     .map((port) => `${keyOf(port)}=${port.host_ip}`);
-  const unbound = ports.flatMap((port) => {
+  const portsWithoutAddress = ports.flatMap((port) => {
     if (port.mode !== 'host') return port;
     const { host_ip: _, ...rest } = port;
-    return twinsOf(port)[0] === port ? rest : [];
+    return entriesForSamePort(port)[0] === port ? rest : [];
   });
   return withLabel(
-    { ...service, ports: unbound },
+    { ...service, ports: portsWithoutAddress },
     engineLabels.hostPorts,
     [...new Set(bindings)].join(),
   );

@@ -6,10 +6,13 @@ import type { ComposeService } from './service.ts';
 import type { StackApi } from '../stack-api.ts';
 import type { ComposeProject } from './stack-file.ts';
 
-type Named = readonly [name: string, service: ComposeService & { readonly image: string }];
+type BuiltService = readonly [name: string, service: ComposeService & { readonly image: string }];
 
 /** Returns the services that have a `build` section, each with its image name. As in Compose, the default is `PROJECT-SERVICE`. */
-export const builtServices = ({ name: project, services = {} }: ComposeProject): readonly Named[] =>
+export const builtServices = ({
+  name: project,
+  services = {},
+}: ComposeProject): readonly BuiltService[] =>
   Object.entries(services).flatMap(([name, service]) =>
     service.build === undefined
       ? []
@@ -36,17 +39,18 @@ export async function withBuiltImages(
   api: StackApi,
   isDryRun: boolean,
 ): Promise<ComposeProject> {
-  const named = { ...project.services, ...Object.fromEntries(builtServices(project)) };
-  const entries = Object.entries(named).map(async ([name, service]) => {
+  const servicesWithImages = { ...project.services, ...Object.fromEntries(builtServices(project)) };
+  const entries = Object.entries(servicesWithImages).map(async ([name, service]) => {
     // A service whose name is invalid in a swarm has been renamed, but builds know it by its name in the Compose file.
     const { image = '', 'x-original-name': original = name } = service;
-    const own = builds.find((one) => one.services.includes(original));
-    const build = own ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
+    const ownBuild = builds.find((one) => one.services.includes(original));
+    const build =
+      ownBuild ?? builds.find((one) => shortImageName(one.image) === shortImageName(image));
     if (build === undefined) return [name, service] as const;
     const deployed = await api
       .get<DeployedService>(`/services/${api.stack}_${name}`)
       .catch(ifNotFound);
-    if (own === undefined && (await isPinnedTo(api, deployed, build)))
+    if (ownBuild === undefined && (await isPinnedTo(api, deployed, build)))
       return [name, service] as const;
     const reusable = await reusableImageName(api, deployed, build);
     // Tag it again, because an earlier natswarm version may not have recorded it as a build.
@@ -109,6 +113,6 @@ const tagLengthMax = 128;
 export function contentName(image: string, id: string): ImageName {
   const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
   const short = id.replace(/^sha256:/, '').slice(0, 12);
-  const before = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
-  return { repo, tag: before + short };
+  const tagPrefix = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
+  return { repo, tag: tagPrefix + short };
 }

@@ -28,9 +28,12 @@ export function withFieldsLabelled(project: ComposeProject, target: LabelTarget)
     const confined = withPrivileges(withExposed(withRoutes(given)));
     const bound = withPortBindings(withEngineLabels(confined));
     const service = asSidecar(withHostAlias(bound, services), services, target.stack);
-    const isOnce = !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
+    const staysStoppedWhenDone =
+      !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
     // With `unless-done`, a task that exits with code 0 counts as complete and is not restarted.
-    return isOnce ? withDeployLabels(service, { [restartLabel]: 'unless-done' }) : service;
+    return staysStoppedWhenDone
+      ? withDeployLabels(service, { [restartLabel]: 'unless-done' })
+      : service;
   });
   return { ...project, services: labelled };
 }
@@ -62,8 +65,8 @@ function withSidecarPortsMoved(services: ComposeServices): ComposeServices {
   ];
   return mapped(services, (given, name) => {
     const { ports: _, ...service } = given;
-    const own = ownerIn(service) === undefined ? portsIn(name) : [];
-    return own.length === 0 ? service : { ...service, ports: own };
+    const portsWithSidecars = ownerIn(service) === undefined ? portsIn(name) : [];
+    return portsWithSidecars.length === 0 ? service : { ...service, ports: portsWithSidecars };
   });
 }
 
@@ -82,11 +85,11 @@ function withRoutes(service: ComposeService): ComposeService {
  */
 function withExposed(service: ComposeService): ComposeService {
   const { expose = [], deploy } = service;
-  const isDetected = httpRoutesOf(deploy?.labels)?.some(({ port }) => port === undefined);
+  const hasRouteWithoutPort = httpRoutesOf(deploy?.labels)?.some(({ port }) => port === undefined);
   const ports = expose.flatMap(
     (one) => /^[\d-]+(?=(\/tcp)?$)/.exec(String(one))?.[0].split('-') ?? [],
   );
-  if (!isDetected || ports.length === 0) return service;
+  if (!hasRouteWithoutPort || ports.length === 0) return service;
   return withDeployLabels(service, { [httpLabels.expose]: ports.join() });
 }
 
@@ -97,14 +100,16 @@ function withPrivileges({
   ...service
 }: ComposeService): ComposeService {
   const others = options.filter((option) => !/^no-new-privileges([:=](true|false))?$/.test(option));
-  const isConfined = options.some((option) => /^no-new-privileges([:=]true)?$/.test(option));
+  const hasNoNewPrivileges = options.some((option) =>
+    /^no-new-privileges([:=]true)?$/.test(option),
+  );
   return {
     ...service,
     ...(others.length > 0 && { security_opt: others }),
     labels: {
       ...service.labels,
       ...(groups.length > 0 && { [groupsLabel]: groups.join() }),
-      ...(isConfined && { [noNewPrivilegesLabel]: 'true' }),
+      ...(hasNoNewPrivileges && { [noNewPrivilegesLabel]: 'true' }),
     },
   };
 }

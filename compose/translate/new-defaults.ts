@@ -30,8 +30,11 @@ export function withStartPeriod(
   // A deployed service gets the default only if it already has it. The API's durations are in nanoseconds.
   if (deployed !== undefined && present?.StartPeriod !== startPeriodS * 1e9) return service;
   const { interval = '' } = check;
-  const pace = shortInterval.test(interval) && { start_interval: interval };
-  return { ...service, healthcheck: { ...pace, ...check, start_period: `${startPeriodS}s` } };
+  const startInterval = shortInterval.test(interval) && { start_interval: interval };
+  return {
+    ...service,
+    healthcheck: { ...startInterval, ...check, start_period: `${startPeriodS}s` },
+  };
 }
 
 /** Labels a new service so that its name resolves to the task's own address inside it. Under Compose, a container can bind that name. */
@@ -47,13 +50,17 @@ export function withOwnName(
 /** Returns a note if the default start period would delay a rollback while the service's only task is down. */
 export function startPeriodAdvice(spec: ServiceSpec): string[] {
   const { Mode, UpdateConfig, TaskTemplate } = spec;
-  const isSlow = TaskTemplate.ContainerSpec.Healthcheck?.StartPeriod === startPeriodS * 1e9;
-  const isDown = Mode.Replicated?.Replicas === 1 && UpdateConfig?.Order !== 'start-first';
+  const hasDefaultStartPeriod =
+    TaskTemplate.ContainerSpec.Healthcheck?.StartPeriod === startPeriodS * 1e9;
+  const isDownDuringUpdate =
+    Mode.Replicated?.Replicas === 1 && UpdateConfig?.Order !== 'start-first';
   const mayHaveData =
     writtenVolumesOf(firstSlotOf({ id: '', spec, specVersion: 0 })).length > 0 ||
     dataPathsOf(TaskTemplate).length > 0;
   const advice = `Note: if an update never becomes healthy, the service is down for ${startPeriodS / 60} min before its rollback. Set a shorter healthcheck.start_period${mayHaveData ? '' : ', or the update order start-first'}.`;
-  return isSlow && isDown && UpdateConfig?.FailureAction === 'rollback' ? [advice] : [];
+  return hasDefaultStartPeriod && isDownDuringUpdate && UpdateConfig?.FailureAction === 'rollback'
+    ? [advice]
+    : [];
 }
 
 /** Puts a service's tmpfs entries in a container label. Entries without options are listed too, so that options added later apply. */

@@ -66,8 +66,8 @@ export function withPin(request: PinRequest, target: PinTarget): ComposeService 
     // The node is found by constraint rather than by ID, because after a restore of the swarm a new server stands in for the old one.
     const pin = parseConstraints([pinPrefix + location.nodeId]);
     const node = nodes.find((one) => nodeMatches(pin, asNode(one)));
-    const isWritten = mounts.some(({ read_only }) => !read_only);
-    if (node === undefined && isWritten) requireNewNode(request, location);
+    const hasWritableMount = mounts.some(({ read_only }) => !read_only);
+    if (node === undefined && hasWritableMount) requireNewNode(request, location);
     if (allows(service, node)) return pinnedToExisting(node, location.dir, request, target);
   }
 
@@ -151,9 +151,9 @@ function locationsOf(request: PinRequest, target: PinTarget): readonly Location[
 }
 
 /** Returns the node ID of the pin that an earlier deploy added, ignoring the Compose file's own constraints. */
-function pinOf({ Spec }: ApiService, own: readonly string[]): string | undefined {
+function pinOf({ Spec }: ApiService, fileConstraints: readonly string[]): string | undefined {
   const added = [...(Spec.TaskTemplate.Placement?.Constraints ?? [])];
-  for (const one of own) if (added.includes(one)) added.splice(added.indexOf(one), 1);
+  for (const one of fileConstraints) if (added.includes(one)) added.splice(added.indexOf(one), 1);
   return added.findLast((one) => one.startsWith(pinPrefix))?.slice(pinPrefix.length);
 }
 
@@ -190,11 +190,11 @@ function dirAbove(path: string, source: string): string | undefined {
 
 /** Returns the nodes on which a service runs, or else the one on which it last ran. */
 export function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): readonly string[] {
-  const own = tasks.filter(
+  const serviceTasks = tasks.filter(
     ({ ServiceID, NodeID }) => ServiceID === ID && nodes.some((node) => node.ID === NodeID),
   );
-  const running = own.filter(({ Status }) => Status.State === 'running');
-  const ended = own
+  const running = serviceTasks.filter(({ Status }) => Status.State === 'running');
+  const ended = serviceTasks
     .filter(({ Status }) => ['complete', 'failed', 'shutdown'].includes(Status.State))
     .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt));
   const last = running.length > 0 ? running : ended.slice(-1);

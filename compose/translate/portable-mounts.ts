@@ -23,7 +23,7 @@ import {
 import { type ComposeMount, pathOfMount, pathWithin } from '../read/project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
-import { deployedAs, hostPathsOf, isEverywhere } from './stateful.ts';
+import { deployedAs, hostPathsOf, runsOnAnyNode } from './stateful.ts';
 
 /*
  * A remote swarm lacks the project directory, so a writable directory becomes a volume, and read-only files are sent with the release.
@@ -62,12 +62,12 @@ export const directoryVolumePrefix = 'dir-';
 
 /** Returns the volume key for a project path: `data/db` becomes `dir-data.db`. A hash is appended if the mapping loses characters. */
 function volumeKey(inProject: string): string {
-  const plain = inProject
+  const sanitized = inProject
     .replaceAll(/[^\w/-]/g, '_')
     .replaceAll('/', '.')
     .slice(0, 100);
-  const isExact = plain.replaceAll('.', '/') === inProject;
-  return `${directoryVolumePrefix}${plain}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
+  const isExact = sanitized.replaceAll('.', '/') === inProject;
+  return `${directoryVolumePrefix}${sanitized}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
 }
 
 const isDirectoryOrAbsent = (path: string): boolean =>
@@ -146,11 +146,11 @@ class Conversion {
   /** The volumes so far, by project path. `method` is the backup method from `natswarm.directories`: `live`, `stop` or `none`. */
   readonly #volumes = new Map<string, { readonly subpaths: Set<string>; method?: string }>();
   /** The size in bytes of each file that is sent as a config or secret, by its path. */
-  readonly #sent = new Map<string, number>();
+  readonly #sentFileSizes = new Map<string, number>();
   /** The project mounts, by service name. */
   readonly #mounts: Readonly<Record<string, readonly ProjectMount[]>>;
   /** The directories that become volumes, relative to the project. */
-  readonly #written: readonly string[];
+  readonly #volumeDirs: readonly string[];
 
   constructor(project: ComposeProject, target: PortableTarget) {
     this.#project = project;
@@ -162,17 +162,18 @@ class Conversion {
     // A writable directory becomes a volume if the nodes lack its path, or if an earlier deploy has created its volume. The project
     // directory itself (the path '') never does, nor do the mounts of a service that is global or has the volume policy `any`.
     const written = Object.entries(project.services ?? {})
-      .flatMap(([name, service]) => (isEverywhere(service) ? [] : this.#mountsOf(name)))
+      .flatMap(([name, service]) => (runsOnAnyNode(service) ? [] : this.#mountsOf(name)))
       .filter(
         ({ mount, path }) =>
           !mount.read_only && path !== '' && isDirectoryOrAbsent(pathOfMount(mount)),
       )
-      .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#exists(one.path)))
+      .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#volumeExists(one.path)))
       .map(({ path }) => path);
     // A directory inside another one shares the outer one's volume, unless it already has a volume of its own.
-    this.#written = written.filter(
+    this.#volumeDirs = written.filter(
       (path) =>
-        this.#exists(path) || !written.some((other) => other !== path && isWithin(path, other)),
+        this.#volumeExists(path) ||
+        !written.some((other) => other !== path && isWithin(path, other)),
     );
   }
 
@@ -208,7 +209,7 @@ class Conversion {
   /** Returns the sent files and the other volumes that are inside a directory, relative to it. */
   #separateIn(dir: string): readonly string[] {
     const volumes = [...this.#volumes.keys()].map((path) => join(this.#target.projectDir, path));
-    return [...this.#sent.keys(), ...volumes]
+    return [...this.#sentFileSizes.keys(), ...volumes]
       .filter((path) => path !== dir && isWithin(path, dir))
       .map((path) => relative(dir, path));
   }
@@ -224,9 +225,9 @@ class Conversion {
   }
 
   /** Returns the service's mounts that are converted. A free service that uses a volume is converted entirely, so that it is not pinned. */
-  #selected(name: string): readonly ProjectMount[] {
+  #mountsToConvert(name: string): readonly ProjectMount[] {
     const mounts = this.#mountsOf(name);
-    const inVolumes = mounts.filter((one) => mayUseVolume(one) && this.#volumeOf(one.path));
+    const inVolumes = mounts.filter((one) => mayUseVolume(one) && this.#volumeDirOf(one.path));
     return mounts.filter(
       (one) =>
         this.#cannotBind(one) || inVolumes.includes(one) || (one.isFree && inVolumes.length > 0),
@@ -234,28 +235,28 @@ class Conversion {
   }
 
   /** Reports whether the swarm already has the volume for this project path. */
-  #exists(path: string): boolean {
+  #volumeExists(path: string): boolean {
     return this.#target.volumes.has(`${this.#target.stack}_${volumeKey(path)}`);
   }
 
   /** Returns the innermost directory that becomes a volume and contains this project path, if there is one. */
-  #volumeOf(path: string): string | undefined {
-    return this.#written
+  #volumeDirOf(path: string): string | undefined {
+    return this.#volumeDirs
       .filter((dir) => isWithin(path, dir))
       .sort((a, b) => b.length - a.length)[0];
   }
 
   /** Replaces each selected mount by a volume, or else by its files. A mount for which neither works stays a bind mount. */
   #converted(name: string, service: ComposeService): ComposeService {
-    const selected = this.#selected(name);
+    const selected = this.#mountsToConvert(name);
     if (selected.length === 0) return service;
     const files: ProjectFile[] = [];
     const volumes = (service.volumes ?? []).flatMap((mount): readonly ComposeMount[] => {
       const { path, deployedForm } = selected.find((one) => one.mount === mount) ?? {};
       if (path === undefined) return [mount];
-      const dir = this.#volumeOf(path);
+      const dir = this.#volumeDirOf(path);
       const isFile = !isDirectoryOrAbsent(pathOfMount(mount));
-      if (dir !== undefined && !isEverywhere(service) && !(isFile && mount.read_only))
+      if (dir !== undefined && !runsOnAnyNode(service) && !(isFile && mount.read_only))
         return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
       const found = this.#filesOf(mount, isFile);
       if ('obstacle' in found) {
@@ -295,7 +296,7 @@ class Conversion {
       ) ?? {};
     if (subpath) volume.subpaths.add(subpath);
     this.#volumes.set(dir, { ...volume, ...(method && { method }) });
-    const state = this.#exists(dir)
+    const state = this.#volumeExists(dir)
       ? '. It exists already, so the local files are not copied. To send them with each deploy instead, mount them with :ro'
       : existsSync(join(projectDir, dir))
         ? '. It is filled once, and later deploys never change it'
@@ -339,7 +340,7 @@ class Conversion {
     const found = filesOf(
       mount,
       projectDir,
-      this.#written.map((dir) => join(projectDir, dir)),
+      this.#volumeDirs.map((dir) => join(projectDir, dir)),
     );
     if ('obstacle' in found)
       return { obstacle: `${found.obstacle}. Copy it into the image, or use a volume` };
@@ -347,9 +348,9 @@ class Conversion {
       return {
         obstacle: 'it is empty, so the service is meant to write it. Mount a directory instead',
       };
-    for (const { path, stats } of found.files) this.#sent.set(path, stats.size);
-    const bytes = [...this.#sent.values()].reduce((sum, size) => sum + size, 0);
-    return this.#sent.size > sentMax.files || bytes > sentMax.bytes
+    for (const { path, stats } of found.files) this.#sentFileSizes.set(path, stats.size);
+    const bytes = [...this.#sentFileSizes.values()].reduce((sum, size) => sum + size, 0);
+    return this.#sentFileSizes.size > sentMax.files || bytes > sentMax.bytes
       ? {
           obstacle: `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`,
         }

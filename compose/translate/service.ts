@@ -228,23 +228,27 @@ function deployOf(
 
 /** Converts `restart` to a restart policy, as the docker CLI does despite warning that it ignores it. Returns undefined if invalid. */
 function restartPolicyOf(restart = ''): Fields | undefined {
-  const [word, retries] = restart.split(':');
-  if (word === 'no') return { condition: 'none' };
-  if (word === 'always' || word === 'unless-stopped') return { condition: 'any' };
-  if (word !== 'on-failure') return undefined;
-  if (retries === undefined) return { condition: word };
+  const [policy, retries] = restart.split(':');
+  if (policy === 'no') return { condition: 'none' };
+  if (policy === 'always' || policy === 'unless-stopped') return { condition: 'any' };
+  if (policy !== 'on-failure') return undefined;
+  if (retries === undefined) return { condition: policy };
   const attempts = Number(retries);
   const isCount = Number.isInteger(attempts) && attempts >= 0;
-  return isCount ? { condition: word, max_attempts: attempts } : undefined;
+  return isCount ? { condition: policy, max_attempts: attempts } : undefined;
 }
 
 /** Merges limits or reservations: `deploy.resources` wins over service-level fields such as `mem_limit`. Devices are dropped. */
 function amounts(
   given: Amounts = {},
-  own: { readonly [K in keyof Amounts]: Amounts[K] | undefined },
+  serviceLevel: { readonly [K in keyof Amounts]: Amounts[K] | undefined },
 ): Fields {
   const { devices: _, ...rest } = given;
-  const { cpus = own.cpus, memory = own.memory, pids = own.pids } = given;
+  const {
+    cpus = serviceLevel.cpus,
+    memory = serviceLevel.memory,
+    pids = serviceLevel.pids,
+  } = given;
   return withoutEmptyFields({
     ...rest,
     cpus: cpus === undefined ? undefined : String(cpus),
@@ -256,7 +260,7 @@ function amounts(
 /** Reports whether another field, such as `links`, implies the dependency on `other`. Compose adds such dependencies with `restart`. */
 const isImplied = (service: ComposeService = {}, other: string): boolean =>
   [...(service.links ?? []), ...(service.volumes_from ?? [])].some(
-    (word) => word.split(':')[0] === other,
+    (reference) => reference.split(':')[0] === other,
   ) || [service.network_mode, service.ipc, service.pid].includes(`service:${other}`);
 
 /** Returns the comma-separated services that must run before this one starts, or undefined if there are none. */
@@ -359,11 +363,11 @@ function networksOf(
       'replaced by an isolated internal network, with no published ports or outbound access',
       'remark',
     );
-  const [only] = networkOfMode(name, service) ?? [];
-  if (only !== undefined) {
+  const [modeNetwork] = networkOfMode(name, service) ?? [];
+  if (modeNetwork !== undefined) {
     if (alias !== undefined)
       note('container_name', 'ignored; container names are generated', 'remark');
-    return { [only]: null };
+    return { [modeNetwork]: null };
   }
   if (mode !== undefined) noteMode(mode, note);
   if (alias !== undefined)
@@ -404,19 +408,19 @@ function containerLabels(
   note: Note,
 ): Fields {
   const { 'natswarm.devices': given } = labels;
-  const words = devices.flatMap((device) => {
+  const deviceEntries = devices.flatMap((device) => {
     const { source, target = source, permissions = 'rwm' } = deviceOf(device);
     const isPlain = source === target && permissions === 'rwm';
-    const word = isPlain ? source : `${source}:${target}:${permissions}`;
+    const entry = isPlain ? source : `${source}:${target}:${permissions}`;
     // The label's parser decides whether the device is supported.
-    if (devicesOf({ 'natswarm.devices': word }).length === 1) return [word];
+    if (devicesOf({ 'natswarm.devices': entry }).length === 1) return [entry];
     note(`devices ${source}`, 'ignored; only devices under /dev are supported');
     return [];
   });
   return {
     ...labels,
-    ...(words.length > 0 && {
-      'natswarm.devices': [...words, ...(given ? [given] : [])].join(','),
+    ...(deviceEntries.length > 0 && {
+      'natswarm.devices': [...deviceEntries, ...(given ? [given] : [])].join(','),
     }),
     ...(privileged === true && { 'natswarm.privileged': 'true' }),
   };

@@ -139,15 +139,15 @@ function namesOfNoted(all: readonly Noted[]): string {
     [...new Set(noted.map(({ object }) => object))].join(', '),
   );
   return [...byObjects]
-    .map(([objects, own]) =>
-      [objects, own.map(([field]) => field).join(', ')].filter(Boolean).join(': '),
+    .map(([objects, sharedFields]) =>
+      [objects, sharedFields.map(([field]) => field).join(', ')].filter(Boolean).join(': '),
     )
     .join('; ');
 }
 
 /** Removes the default `PROJECT_KEY` names that Compose adds, so that the docker CLI derives them from the stack. External ones stay. */
 export function withoutDefaultNames(project: ComposeProject): ComposeProject {
-  const named = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
+  const withoutDefaultName = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
     mapped(all, (one, key) => {
       const { name, ...others } = one ?? {};
       return name === `${project.name}_${key}` && !one?.external ? (others as T) : one;
@@ -155,10 +155,10 @@ export function withoutDefaultNames(project: ComposeProject): ComposeProject {
   const { networks, volumes, secrets, configs } = project;
   return {
     ...project,
-    networks: named(networks),
-    volumes: named(volumes),
-    secrets: named(secrets),
-    configs: named(configs),
+    networks: withoutDefaultName(networks),
+    volumes: withoutDefaultName(volumes),
+    secrets: withoutDefaultName(secrets),
+    configs: withoutDefaultName(configs),
   };
 }
 

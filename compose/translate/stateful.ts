@@ -61,7 +61,7 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
     const deployed = deployedAs(target, name);
     const configured = withConfigs(labelled, deployed, target, contents);
     const request = { name, service: configured, deployed, hostPaths };
-    return isEverywhere(service) ? configured : withPin(request, target);
+    return runsOnAnyNode(service) ? configured : withPin(request, target);
   });
   return { ...project, configs: contents.configs, services };
 }
@@ -77,7 +77,7 @@ export const hostPathsOf = (
     .map(pathOfMount);
 
 /** Reports whether a service is tied to no node, because it is global or has the volume policy `any`. */
-export const isEverywhere = ({ deploy }: ComposeService): boolean =>
+export const runsOnAnyNode = ({ deploy }: ComposeService): boolean =>
   deploy?.mode?.startsWith('global') === true || deploy?.labels?.[volumeLabels.policy] === 'any';
 
 /** Returns the services that shared volumes or network namespaces tie to this one, directly or indirectly. */
@@ -95,7 +95,7 @@ function peersIn(
         : [];
     });
     const sources = sourcesOf(name, services).map((source) => source.name);
-    return isEverywhere(service) ? [] : [name, ownerIn(service) ?? name, ...sources, ...local];
+    return runsOnAnyNode(service) ? [] : [name, ownerIn(service) ?? name, ...sources, ...local];
   };
   const group = new Set([first]);
   // The loop also visits the names that it adds, which finds the indirect ties.
@@ -121,9 +121,9 @@ function withConfigs(
   const files: ProjectFile[] = [];
   const volumes = (service.volumes ?? []).filter((mount) => {
     const path = pathOfMount(mount);
-    const isRead = mount.read_only && !mount['x-written-elsewhere'];
+    const isOnlyRead = mount.read_only && !mount['x-written-elsewhere'];
     if (
-      !isRead ||
+      !isOnlyRead ||
       pathWithin(target.projectDir, mount) === undefined ||
       isBound(deployed, mount, target.projectDir)
     )

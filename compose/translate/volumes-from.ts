@@ -21,11 +21,11 @@ export interface Sharing {
 
 /** Parses `db`, `db:ro` or `container:db:ro`. Returns undefined for a container outside the project. */
 function sourceIn(entry: string, services: ComposeServices): Source | undefined {
-  const [, isContainer, word = '', mode = ''] =
+  const [, isContainer, reference = '', mode = ''] =
     /^(container:)?([^:]*)(?::|$)(.*)$/.exec(entry) ?? [];
   const name = isContainer
-    ? Object.keys(services).find((one) => services[one]?.container_name === word)
-    : word;
+    ? Object.keys(services).find((one) => services[one]?.container_name === reference)
+    : reference;
   return name === undefined ? undefined : { name, isReadOnly: mode.split(',').includes('ro') };
 }
 
@@ -98,11 +98,11 @@ export function withVolumesFrom(project: ComposeProject, sharing: Sharing): Comp
       warn(
         `Warning: ${name}: volumes_from ${source.name}: anonymous volumes are not shared without ${volumeLabels.anonymous}=keep`,
       );
-    const words = sources
+    const sourceEntries = sources
       .filter(canShare)
       .map((one) => `${stack}_${one.name}${one.isReadOnly ? ':ro' : ''}`);
     const labels = {
-      ...(words.length > 0 && { [engineLabels.volumesFrom]: words.join() }),
+      ...(sourceEntries.length > 0 && { [engineLabels.volumesFrom]: sourceEntries.join() }),
       ...(shared.some((one) => one.name === name) && { [engineLabels.sharesVolumes]: 'true' }),
       ...service.labels,
     };

@@ -19,7 +19,7 @@ import type { ThreadCall, ThreadData, ThreadMessage } from './thread.ts';
 export class NameServer implements DnsListener {
   readonly dirs: Required<ResolvDirs>;
   /** The DNS sockets that systemd holds open across restarts of the daemon. Undefined without socket activation. */
-  readonly #held: HeldSockets | undefined;
+  readonly #heldSockets: HeldSockets | undefined;
   readonly #report: Report;
   /** Absent until the node has a network. */
   #thread: Worker | undefined;
@@ -33,7 +33,7 @@ export class NameServer implements DnsListener {
       resolvDir: join(runDir, 'network/resolv'),
       standaloneDir: join(stateDir, 'standalone-dns'),
     };
-    this.#held = held;
+    this.#heldSockets = held;
     this.#report = report;
     const tablesDir = join(runDir, 'network/tables');
     if (held && existsSync(tablesDir))
@@ -41,7 +41,7 @@ export class NameServer implements DnsListener {
   }
 
   get isHeld(): boolean {
-    return this.#held !== undefined;
+    return this.#heldSockets !== undefined;
   }
 
   apply(change: TableChange): void {
@@ -67,7 +67,7 @@ export class NameServer implements DnsListener {
 
   /** Starts the worker thread. An uncaught error in it terminates the daemon, like one in the main thread. */
   #start(tables: readonly TableChange[]): Worker {
-    const workerData: ThreadData = { ...this.dirs, held: this.#held, tables };
+    const workerData: ThreadData = { ...this.dirs, held: this.#heldSockets, tables };
     const thread = new Worker(threadProgram, {
       eval: typeof threadProgram === 'string',
       execArgv: [],

@@ -54,8 +54,8 @@ export function sendAlert(to: Destination, message: Envelope): Promise<Delivery>
     const refused = refusalsIn(to, rejectedErrors);
     if (refused.length > 0) return { error: refusalText(refused), refused };
     // The error's wording depends on the kind of server: SMTP with a login (`mail`), SMTP without one (`relay`), or HTTP.
-    const mail = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
-    const server = to.type === 'smtp' ? mail : 'http';
+    const smtpKind = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
+    const server = to.type === 'smtp' ? smtpKind : 'http';
     return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, server) };
   });
 }
@@ -127,9 +127,9 @@ async function post(to: Destination, message: Envelope): Promise<Delivery> {
   });
   if (response.ok) return compact({ error: errorInBody(await readBodyStart(response)) });
   await response.body?.cancel();
-  const after = response.headers.get('retry-after') ?? '';
+  const retryAfter = response.headers.get('retry-after') ?? '';
   // Retry-After is either a number of seconds or a date.
-  const retryAfterMs = Number(after) * 1_000 || Date.parse(after) - Date.now() || 0;
+  const retryAfterMs = Number(retryAfter) * 1_000 || Date.parse(retryAfter) - Date.now() || 0;
   return { error: `it has responded with HTTP status ${response.status}`, retryAfterMs };
 }
 

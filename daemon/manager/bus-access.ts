@@ -28,16 +28,16 @@ export async function openAccess(
   const { files, users } = wiring;
   const link = await ownLink(wiring, identity, users.auth, 'auth', scope);
   // Authentication requests that arrive while no manager runs are buffered, because they would otherwise time out.
-  let takeEarly = bufferEarlyRequests(link);
+  let takeBufferedRequests = bufferEarlyRequests(link);
   // Bus clients get a separate connection, so that their traffic does not delay the manager's messages.
   const clients = await ownBus(wiring, identity, 'clients', report, scope);
   const relayLink = await ownLink(wiring, identity, users.bus, 'asks', scope);
   const root = rootOf(files, scope);
   // Resolves when the event archive of the last `serve` is closed.
-  let archived = Promise.resolve();
+  let archiveClosed = Promise.resolve();
   const serve = (manager: RunningManager): Unsubscribe => {
     // Records the key with which a node has authenticated, if the state knows none: an earlier version did not store them.
-    const noteKey = provedKeys(manager);
+    const recordProvedKey = provedKeys(manager);
     const endRelay = relayActorRequests(
       relayLink,
       (id) => clientOf(manager.view(), id) !== undefined,
@@ -45,7 +45,7 @@ export async function openAccess(
     const endClients = startServingClients(wiring, manager, clients, identity.nodeId, report);
     const options: AuthOptions = {
       onProved: (nodeId, pem) =>
-        noteKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
+        recordProvedKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
       issuer: nkeyFromSeed(files.mustKeys().busIssuerSeed),
       clusterId: identity.clusterId,
       roots: cachedRoots(() => rootsOf(manager.view(), root())),
@@ -68,18 +68,18 @@ export async function openAccess(
       },
       onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
     };
-    const endAuth = serveAuth(link, options, takeEarly());
+    const endAuth = serveAuth(link, options, takeBufferedRequests());
     return () => {
       endRelay();
-      archived = endClients();
+      archiveClosed = endClients();
       endAuth();
-      takeEarly = bufferEarlyRequests(link);
+      takeBufferedRequests = bufferEarlyRequests(link);
     };
   };
   return {
     serve,
     close: async () => {
-      await archived;
+      await archiveClosed;
       await Promise.all([relayLink.close(), clients.close(), link.close()]);
     },
   };

@@ -16,8 +16,9 @@ import { serverLog } from '../log.ts';
 import { listenHost, type ManagerWiring, tlsOf } from '../wiring.ts';
 
 // The advice that is logged for a damaged store: with other managers, and for a single manager.
-const healingToDo = 'check this disk; damaged data is dropped and copied from the other managers';
-const aloneToDo =
+const clusteredAdvice =
+  'check this disk; damaged data is dropped and copied from the other managers';
+const standaloneAdvice =
   'check this disk; if the log cannot be opened, continue from the journal: docker swarm init --force-new-cluster';
 
 /** Starts this manager's nats-server on its store. The running server is notified of changed certificates and peers. */
@@ -119,7 +120,11 @@ function reloadOnChange(
 async function inspectStore(storeDir: string, isClustered: boolean, report: Report): Promise<void> {
   const blocks = await checkStore(storeDir);
   if (blocks.length > 0)
-    report('log_copy_damaged', { blocks, todo: isClustered ? healingToDo : aloneToDo }, 'warn');
+    report(
+      'log_copy_damaged',
+      { blocks, todo: isClustered ? clusteredAdvice : standaloneAdvice },
+      'warn',
+    );
   if (isClustered) await removeStoreIndex(storeDir);
 }
 

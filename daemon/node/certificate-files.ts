@@ -5,11 +5,11 @@ import type { Certificates, NodeFiles } from './node-files.ts';
 
 /**
  * Implements the `CertificateDisk` port, which reads and renews the certificate in the node's files.
- * @param own returns a certificate that this manager issues for itself, or undefined if it cannot
+ * @param issueOwnCertificate returns a certificate that this manager issues for itself, or undefined if it cannot
  */
 export const certificateFiles = (
   files: NodeFiles,
-  own: () => Certificates | undefined,
+  issueOwnCertificate: () => Certificates | undefined,
 ): CertificateDisk<Issued> => ({
   held() {
     const { notBeforeMs, notAfterMs, role } = readCertificate(files.certificate('node'));
@@ -32,7 +32,7 @@ export const certificateFiles = (
     files.writeCertificates({ node: certificate, key, root: roots }),
   // Replaces an expired certificate by one that this manager signs itself. Returns whether that was possible.
   takeOwn() {
-    const issued = own();
+    const issued = issueOwnCertificate();
     if (issued !== undefined) files.writeCertificates(issued);
     return issued !== undefined;
   },

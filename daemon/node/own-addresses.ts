@@ -40,9 +40,14 @@ export async function ownAddresses(
     requested.listenAddr === cliListenAddr ? config.listenAddr : requested.listenAddr;
   const listen = resolveListen(listenAddr, interfaces);
   const wanted = requested.advertiseAddr === '' ? config.advertiseAddr : requested.advertiseAddr;
-  const listened = listenAddressToAdvertise(config.advertiseAddr, requested, listen, interfaces);
+  const listenEndpointToAdvertise = listenAddressToAdvertise(
+    config.advertiseAddr,
+    requested,
+    listen,
+    interfaces,
+  );
   const advertise =
-    listened ??
+    listenEndpointToAdvertise ??
     resolveAdvertise(
       wanted || (await addressTowards(requested.remoteAddrs?.[0])),
       listen.port,
@@ -50,7 +55,8 @@ export async function ownAddresses(
       wanted === '' ? await engineSubnets() : [],
     );
   // The address or interface that the user chose, or '' if it was detected. `movedAddresses` resolves it again if the address is lost.
-  const named = listened === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
+  const named =
+    listenEndpointToAdvertise === undefined ? wanted : listenAddr.replace(/^tcp:\/\//, '');
   const dataAddr = resolveDataPath(requested.dataPathAddr, interfaces);
   // The default, 0.0.0.0, excludes IPv6. A node that advertises an IPv6 address listens on `::` instead.
   const needsIpv6 = listen.host === '0.0.0.0' && isIPv6(advertise.host);
@@ -71,12 +77,12 @@ async function addressTowards(manager = ''): Promise<string> {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
   socket.connect(1, host);
   // the join itself reports a missing route
-  const own = await once(socket, 'connect').then(
+  const sourceAddress = await once(socket, 'connect').then(
     () => socket.address().address,
     () => '',
   );
   socket.close();
-  return own === host || own.startsWith('127.') ? '' : own;
+  return sourceAddress === host || sourceAddress.startsWith('127.') ? '' : sourceAddress;
 }
 
 /** How many previously advertised addresses are remembered. */
@@ -122,9 +128,9 @@ export async function movedAddresses(
   else host = names.flatMap((name) => hostAt(name) ?? [])[0];
   if (host === undefined) return undefined;
   const port = listenAddr.slice(listenAddr.lastIndexOf(':') + 1);
-  const listened = joinHostPort({ host: advertiseHost, port });
+  const oldHostListenAddr = joinHostPort({ host: advertiseHost, port });
   return {
-    listenAddr: listenAddr === listened ? joinHostPort({ host, port }) : listenAddr,
+    listenAddr: listenAddr === oldHostListenAddr ? joinHostPort({ host, port }) : listenAddr,
     advertiseHost: host,
     advertisePort,
     advertisesOwn,

@@ -31,11 +31,11 @@ export class TraefikHost implements ProxyHost {
   /** The `ADDRESS:PORT` of each task that is a backend. Virtual IPs are left out, because probing one would count as traffic. */
   #backends: ReadonlySet<string> = new Set();
   /** The tasks that are no longer backends, but to which the proxy may still have connections. */
-  #former = new Set<string>();
+  #formerBackends = new Set<string>();
   /** The backends that are not ready yet. Hold rules in the proxy's network make connections to them wait instead of being refused. */
-  #awaited: readonly string[] = [];
+  #awaitedBackends: readonly string[] = [];
   /** The backends for which hold rules are installed, by the ID of the proxy task. */
-  readonly #held = new Map<string, readonly string[]>();
+  readonly #heldBackendsByTask = new Map<string, readonly string[]>();
   /** The URLs of the backends whose protocol was verified. */
   readonly #verifiedUrls = new Set<string>();
   #responder:
@@ -57,28 +57,29 @@ export class TraefikHost implements ProxyHost {
 
   async write(taskIds: readonly string[], { sites, front, gateway }: ProxyConfig): Promise<void> {
     const backends = new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn)));
-    for (const one of this.#backends) if (!backends.has(one)) this.#former.add(one);
+    for (const one of this.#backends) if (!backends.has(one)) this.#formerBackends.add(one);
     this.#backends = backends;
     for (const url of this.#verifiedUrls)
       if (!backends.has(url.replace(/^.*\//m, ''))) this.#verifiedUrls.delete(url);
     const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
-    this.#awaited = awaitedBackends(sites);
-    for (const id of this.#held.keys()) if (!taskIds.includes(id)) this.#held.delete(id);
+    this.#awaitedBackends = awaitedBackends(sites);
+    for (const id of this.#heldBackendsByTask.keys())
+      if (!taskIds.includes(id)) this.#heldBackendsByTask.delete(id);
     for (const id of taskIds) {
       // The routes must be written even if the engine is unreachable. The next check retries the hold rules.
-      await this.#hold(id).catch(() => undefined);
+      await this.#updateHoldRules(id).catch(() => undefined);
       await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
     }
   }
 
   /** Updates a proxy task's hold rules if the awaited backends have changed. */
-  async #hold(taskId: string): Promise<void> {
-    const awaited = this.#awaited;
-    if (sameData(awaited, this.#held.get(taskId))) return;
+  async #updateHoldRules(taskId: string): Promise<void> {
+    const awaited = this.#awaitedBackends;
+    if (sameData(awaited, this.#heldBackendsByTask.get(taskId))) return;
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return;
     await holdConnectionsIn(namespace, awaited);
-    this.#held.set(taskId, awaited);
+    this.#heldBackendsByTask.set(taskId, awaited);
   }
 
   /** Starts the ACME challenge responder on the gateway address, or restarts it if that address or the ACME account has changed. */
@@ -102,7 +103,7 @@ export class TraefikHost implements ProxyHost {
     scope: AbortSignal,
   ): Promise<readonly CheckedSite[]> {
     const version = this.#version;
-    await this.#hold(taskId);
+    await this.#updateHoldRules(taskId);
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];
     return untilDone(scope, (own) =>
@@ -115,8 +116,10 @@ export class TraefikHost implements ProxyHost {
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];
     const peers = await peersIn(namespace);
-    this.#former = new Set([...this.#former].filter((one) => peers.has(one)));
-    const tasks = [...peers].filter((one) => this.#backends.has(one) || this.#former.has(one));
+    this.#formerBackends = new Set([...this.#formerBackends].filter((one) => peers.has(one)));
+    const tasks = [...peers].filter(
+      (one) => this.#backends.has(one) || this.#formerBackends.has(one),
+    );
     return untilDone(scope, (own) => cutSilent(namespace, tasks, own));
   }
 

@@ -65,12 +65,12 @@ export class RoutedSandbox implements RoutedTask {
       this.#rules = rulesText(forwards);
     }
     // A new task first gets time to start listening. One whose ports were reported before is tried at once.
-    const isTrial = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
-    if (this.#samples++ % trial.everySamples === 0 && isTrial)
+    const mayTryUnlisted = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
+    if (this.#samples++ % trial.everySamples === 0 && mayTryUnlisted)
       this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));
     const reach = reachOf([...listed, ...this.#unlisted], address, wanted);
-    const named = exposed.slice(0, limits.taskSocketsMax);
-    return { open: reach.open, unreachable: reach.unreachable, exposed: named };
+    const reportedExposed = exposed.slice(0, limits.taskSocketsMax);
+    return { open: reach.open, unreachable: reach.unreachable, exposed: reportedExposed };
   }
 
   /** Connects to the first few of these ports, and returns a listener for each one that accepts. */

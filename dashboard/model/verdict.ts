@@ -26,7 +26,7 @@ export interface Verdict {
   readonly more: string;
 }
 
-interface Seen {
+interface VerdictInput {
   readonly state: State | undefined;
   readonly connection: Connection;
   /** The number of problems, and how many of them are muted. */
@@ -36,9 +36,9 @@ interface Seen {
   readonly past?: number;
 }
 
-export function verdictOf({ state, connection, count, muted = 0, past }: Seen): Verdict {
-  const own = ofConnection(connection);
-  if (own) return own;
+export function verdictOf({ state, connection, count, muted = 0, past }: VerdictInput): Verdict {
+  const connectionVerdict = ofConnection(connection);
+  if (connectionVerdict) return connectionVerdict;
   if (!state) return { tone: 'calm', sign: 'starts', title: 'Connecting', more: '' };
   if (past === undefined && state.swarm.leader === undefined) return leaderless(state);
   const more = countsOf(state);
@@ -61,13 +61,13 @@ function countsOf(state: State): string {
   if (services === 0) return ofNodes;
   const updating = state.services.filter((service) => service !== null && isUpdating(service));
   const [first] = updating;
-  const rolls =
+  const updateText =
     updating.length > 1
       ? `. ${updating.length} services are being updated`
       : first
         ? `. ${distinctName(state, first)} is being updated`
         : '';
-  return `${ofNodes}, ${formatNumber(running)} of ${many(wanted, 'task')} running${rolls}`;
+  return `${ofNodes}, ${formatNumber(running)} of ${many(wanted, 'task')} running${updateText}`;
 }
 
 function leaderless({ nodes }: State): Verdict {
@@ -95,9 +95,9 @@ function ofConnection(connection: Connection): Verdict | undefined {
     case 'live':
       return undefined;
     case 'offline': {
-      const old =
+      const lastUpdated =
         connection.since === undefined ? '' : `Last updated at ${clock(connection.since, true)}. `;
-      return wrong('Not connected', `${old}Retrying every ${connection.again} s.`);
+      return wrong('Not connected', `${lastUpdated}Retrying every ${connection.again} s.`);
     }
     case 'refused':
       return wrong('Access denied', connection.message);

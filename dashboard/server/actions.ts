@@ -39,21 +39,21 @@ export function assertPreviewed(action: { readonly version?: number }, version: 
 /** Parses an action from a request body. Throws an `HttpError` if it is invalid. */
 export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
   const { do: verb, replicas, image, stack, version } = body;
-  const known = Number.isSafeInteger(version) ? { version: Number(version) } : {};
+  const versionField = Number.isSafeInteger(version) ? { version: Number(version) } : {};
   if (verb === 'rebalance') return { do: 'rebalance' };
   if (verb === 'release-rollback') {
     if (typeof stack !== 'string' || stack === '')
       throw new HttpError(400, '"stack" must be the name of a stack');
-    return { do: verb, stack, ...known };
+    return { do: verb, stack, ...versionField };
   }
   if (typeof verb === 'string' && Object.hasOwn(availabilities, verb))
-    return { do: verb as keyof typeof availabilities, node: id(body['node']), ...known };
+    return { do: verb as keyof typeof availabilities, node: id(body['node']), ...versionField };
   if (typeof verb !== 'string' || !serviceVerbs.includes(verb))
     throw new HttpError(
       400,
       `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance', 'release-rollback'].join(', ')}`,
     );
-  const common = { do: verb as ServiceVerb, service: id(body['service']), ...known };
+  const common = { do: verb as ServiceVerb, service: id(body['service']), ...versionField };
   if (verb === 'scale') {
     if (!Number.isSafeInteger(replicas) || Number(replicas) < 0)
       throw new HttpError(400, '"replicas" must be a whole number');

@@ -100,11 +100,13 @@ function rollbackOf(spec: DockerService['Spec'], previous: DockerService['Spec']
   const isAutoscaled = scaleLabels.some((name) => previous.Labels?.[name] !== undefined);
   const isResized = replicas !== spec.Mode.Replicated?.Replicas && !isAutoscaled;
   // The image and the replica count are reported with their values, so their fields are not listed again.
-  const named = ['Image', 'LocalImages', ...(replicas === undefined ? [] : ['Mode'])];
+  const reportedSeparately = ['Image', 'LocalImages', ...(replicas === undefined ? [] : ['Mode'])];
   return {
     ...(shortImageName(from) !== shortImageName(to) && { image: to }),
     ...(isResized && replicas !== undefined && { replicas }),
-    fields: [...differingFields(spec, previous)].filter((name) => !named.includes(name)),
+    fields: [...differingFields(spec, previous)].filter(
+      (name) => !reportedSeparately.includes(name),
+    ),
   };
 }
 
@@ -158,7 +160,7 @@ export function nodeDetails(
   texts: Texts,
 ): NodeDetails {
   const { Platform, Engine, Hostname = '' } = node.Description ?? {};
-  const isThere = tree !== undefined && tree.Error === undefined;
+  const hasResponded = tree !== undefined && tree.Error === undefined;
   return {
     id: node.ID,
     name: Hostname === '' ? node.ID : Hostname,
@@ -170,7 +172,7 @@ export function nodeDetails(
     architecture: Platform?.Architecture ?? '',
     engine: Engine?.EngineVersion ?? '',
     labels: labelRows(node.Spec.Labels),
-    ...(isThere && { failing: failingActors(tree) }),
+    ...(hasResponded && { failing: failingActors(tree) }),
   };
 }
 

@@ -18,7 +18,7 @@ export interface Newest {
   /** Older events were left out, or are no longer known. */
   readonly hasGap: boolean;
 }
-interface Known extends Newest {
+interface CachedResult extends Newest {
   /** The requested time, ms. */
   readonly since: number;
   /** The position in the event history at which the next request to the daemon continues. */
@@ -31,7 +31,7 @@ export class EventCache {
   readonly #daemon: Pick<DaemonApi, 'get'>;
   readonly #now: () => number;
   /** The cached results, by their `only` filter. Each update waits for the previous one. */
-  readonly #known = new Map<string, Promise<Known | undefined>>();
+  readonly #resultsByFilter = new Map<string, Promise<CachedResult | undefined>>();
 
   /** @param now ms; never goes back */
   constructor(daemon: Pick<DaemonApi, 'get'>, now: () => number) {
@@ -44,31 +44,32 @@ export class EventCache {
    * @param since ms since 1970
    */
   async newest(since: number, only: string): Promise<Newest> {
-    const last = this.#known.get(only);
+    const last = this.#resultsByFilter.get(only);
     const next = this.#update(last, since, only);
     // Deleting and setting again moves the entry to the end, so the first key is always the least recently used.
-    this.#known.delete(only);
+    this.#resultsByFilter.delete(only);
     // only this caller receives a failure; the next one starts from the last result
-    this.#known.set(
+    this.#resultsByFilter.set(
       only,
       next.catch(() => last),
     );
-    const [oldest] = this.#known.keys();
-    if (oldest !== undefined && this.#known.size > queriesMax) this.#known.delete(oldest);
+    const [oldest] = this.#resultsByFilter.keys();
+    if (oldest !== undefined && this.#resultsByFilter.size > queriesMax)
+      this.#resultsByFilter.delete(oldest);
     const { events, hasGap } = await next;
     return { events: events.filter(({ time }) => Date.parse(time) >= since), hasGap };
   }
 
   async #update(
-    before: Promise<Known | undefined> | undefined,
+    before: Promise<CachedResult | undefined> | undefined,
     since: number,
     only: string,
-  ): Promise<Known> {
+  ): Promise<CachedResult> {
     const last = await before;
     // A cached result can be extended only if it reaches back at least as far as this request.
-    const isUseful = last !== undefined && last.since <= since;
-    if (isUseful && this.#now() - last.readAt < freshMs) return last;
-    const from = isUseful ? last : { since, events: [], next: undefined, hasGap: false };
+    const coversSince = last !== undefined && last.since <= since;
+    if (coversSince && this.#now() - last.readAt < freshMs) return last;
+    const from = coversSince ? last : { since, events: [], next: undefined, hasGap: false };
     let { events, next, hasGap } = from;
     const pages = pastPages((path) => this.#daemon.get(path), { since, after: next, only });
     for await (const page of pages) {

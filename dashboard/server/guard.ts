@@ -25,7 +25,7 @@ export const safeHeaders: Readonly<Record<string, string>> = {
 };
 
 /** The loopback names of this machine. */
-const own = ['localhost', '127.0.0.1', '[::1]'];
+const loopbackNames = ['localhost', '127.0.0.1', '[::1]'];
 
 /**
  * Reports whether a request's Host header names this server. This protects against DNS rebinding by other websites.
@@ -34,7 +34,9 @@ const own = ['localhost', '127.0.0.1', '[::1]'];
 export function isKnownHost(host: string | undefined, names: readonly string[]): boolean {
   const [, name = ''] = /^(\[[\da-f:.]+\]|[^:]+)(?::\d{1,5})?$/i.exec(host ?? '') ?? [];
   const wanted = name.toLowerCase();
-  return wanted !== '' && [...own, ...names].some((known) => known.toLowerCase() === wanted);
+  return (
+    wanted !== '' && [...loopbackNames, ...names].some((known) => known.toLowerCase() === wanted)
+  );
 }
 
 const digest = (text: string): Buffer => createHash('sha256').update(text).digest();

@@ -9,7 +9,7 @@ import type { Connection } from '../model/verdict.ts';
 /** After this long without a line, the connection counts as dead, ms. The server sends more often, even while the daemon is unreachable. */
 export const SILENCE_MS = 25_000;
 /** The pauses before reconnecting, in seconds. The last one is repeated. */
-const PAUSES = [1, 2, 5];
+const RETRY_PAUSES_S = [1, 2, 5];
 
 /** The callbacks that receive what the stream reports. */
 export interface StreamListener {
@@ -63,7 +63,7 @@ export async function follow(
       timer.abort();
     }
     if (signal.aborted) break;
-    const again = PAUSES[Math.min(failures, PAUSES.length - 1)] ?? 5;
+    const again = RETRY_PAUSES_S[Math.min(failures, RETRY_PAUSES_S.length - 1)] ?? 5;
     failures += 1;
     listener.connection({ kind: 'offline', again, ...(lastAt !== undefined && { since: lastAt }) });
     await wait(again * 1000, signal);

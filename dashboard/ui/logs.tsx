@@ -28,20 +28,20 @@ interface Log {
  */
 function useLines(path: string): Log {
   // The lines are stored with their path, so that those of the previous log are never shown for a new one.
-  const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
+  const log = useSignal<Log & { readonly path?: string }>({ lines: [] });
   useEffect(() => {
-    if (got.peek().path !== path) got.value = { lines: [], path };
+    if (log.peek().path !== path) log.value = { lines: [], path };
     if (!isLive.value) return undefined;
     let lines: PageLogLine[] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
     const flush = (): void => {
       timer = undefined;
       lines = inTimeOrder(lines).slice(-LINES_MAX);
-      got.value = { ...got.peek(), lines: [...lines] };
+      log.value = { ...log.peek(), lines: [...lines] };
     };
     const onOpen = (): void => {
       lines = [];
-      got.value = { lines: got.peek().lines, path };
+      log.value = { lines: log.peek().lines, path };
     };
     const read = async (scope: AbortSignal): Promise<void> => {
       for await (const line of server.lines<PageLogLine>(`${path}&follow=1`, scope, onOpen)) {
@@ -51,14 +51,14 @@ function useLines(path: string): Log {
     };
     const stop = repeat(read, {
       everyMs: REOPEN_MS,
-      fail: (error) => (got.value = { ...got.peek(), error: errorText(error) }),
+      fail: (error) => (log.value = { ...log.peek(), error: errorText(error) }),
     });
     return () => {
       stop();
       clearTimeout(timer);
     };
   }, [path, isLive.value]);
-  return got.value.path === path ? got.value : { lines: [] };
+  return log.value.path === path ? log.value : { lines: [] };
 }
 
 const Line = ({ line, hasTask }: { readonly line: PageLogLine; readonly hasTask: boolean }) => (
@@ -70,7 +70,7 @@ const Line = ({ line, hasTask }: { readonly line: PageLogLine; readonly hasTask:
   </span>
 );
 
-const SHOWN = 8;
+const LAST_LINES_COUNT = 8;
 const POLL_MS = 3000;
 
 /**
@@ -78,22 +78,22 @@ const POLL_MS = 3000;
  * @param isGrowing false for the log of a task that has ended
  */
 function useLastLines(path: string, isGrowing: boolean): Log {
-  const got = useSignal<Log & { readonly path?: string }>({ lines: [] });
+  const log = useSignal<Log & { readonly path?: string }>({ lines: [] });
   useEffect(() => {
-    if (got.peek().path !== path) got.value = { lines: [], path };
+    if (log.peek().path !== path) log.value = { lines: [], path };
     if (!isLive.value) return undefined;
     const read = async (scope: AbortSignal): Promise<void> => {
       const lines: PageLogLine[] = [];
-      for await (const line of server.lines<PageLogLine>(`${path}?tail=${SHOWN}`, scope))
+      for await (const line of server.lines<PageLogLine>(`${path}?tail=${LAST_LINES_COUNT}`, scope))
         lines.push(line);
-      got.value = { path, lines: lastOf(lines, SHOWN), isComplete: true };
+      log.value = { path, lines: lastOf(lines, LAST_LINES_COUNT), isComplete: true };
     };
     return repeat(read, {
       everyMs: isGrowing ? POLL_MS : undefined,
-      fail: (error) => (got.value = { ...got.peek(), error: errorText(error) }),
+      fail: (error) => (log.value = { ...log.peek(), error: errorText(error) }),
     });
   }, [path, isLive.value]);
-  return got.value.path === path ? got.value : { lines: [] };
+  return log.value.path === path ? log.value : { lines: [] };
 }
 
 /** Renders the last log lines of a service or, given `task`, of that ended task, followed by its exit code or error. */
@@ -156,7 +156,7 @@ function AllLines({ id }: { readonly id: string }) {
   const { lines, error } = useLines(`services/${encodeURIComponent(id)}/logs?tail=200`);
   const text = useRef<HTMLPreElement>(null);
   const isAtEnd = useRef(true);
-  const wanted = useSignal('');
+  const filterText = useSignal('');
   useEffect(() => {
     const pane = text.current?.closest('main');
     if (pane && isAtEnd.current) pane.scrollTop = pane.scrollHeight;
@@ -169,7 +169,7 @@ function AllLines({ id }: { readonly id: string }) {
     pane?.addEventListener('scroll', watch);
     return () => pane?.removeEventListener('scroll', watch);
   }, []);
-  const words = wanted.value.toLowerCase();
+  const words = filterText.value.toLowerCase();
   const found = lines.filter(({ text: line, task }) =>
     `${task} ${line}`.toLowerCase().includes(words),
   );
@@ -180,8 +180,8 @@ function AllLines({ id }: { readonly id: string }) {
         class="filter"
         placeholder="Filter lines …"
         aria-label="Filter lines"
-        value={wanted.value}
-        onInput={(event) => (wanted.value = event.currentTarget.value)}
+        value={filterText.value}
+        onInput={(event) => (filterText.value = event.currentTarget.value)}
       />
       <pre class="log" ref={text} tabIndex={0} aria-label="Log">
         {found.map((line, i) => (

@@ -26,11 +26,11 @@ import { tabTitle } from '../model/verdict.ts';
 
 const root = document.documentElement;
 const query = new URLSearchParams(location.search);
-const darkness = matchMedia('(prefers-color-scheme: dark)');
-const theme = signal(darkness.matches);
-darkness.addEventListener('change', ({ matches }) => (theme.value = matches));
+const darkModeQuery = matchMedia('(prefers-color-scheme: dark)');
+const prefersDark = signal(darkModeQuery.matches);
+darkModeQuery.addEventListener('change', ({ matches }) => (prefersDark.value = matches));
 effect(() => {
-  root.dataset['theme'] = query.get('theme') ?? (theme.value ? 'dark' : 'light');
+  root.dataset['theme'] = query.get('theme') ?? (prefersDark.value ? 'dark' : 'light');
 });
 // `?wall` in the URL styles the page for a wall display, and `?grey` shows it without colours.
 for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name));
@@ -38,10 +38,10 @@ for (const name of ['wall', 'grey']) root.classList.toggle(name, query.has(name)
 const wait = (ms: number, abort: AbortSignal): Promise<void> => pause(systemClock, ms, abort);
 
 /** How far the manager's clock is ahead of the browser's, ms. The page shows ages by the manager's clock. */
-let offset = 0;
+let clockOffsetMs = 0;
 const listener = {
   state: (state: NonNullable<typeof present.value>, ageMs: number): void => {
-    offset = state.at + ageMs - Date.now();
+    clockOffsetMs = state.at + ageMs - Date.now();
     // the clock otherwise ticks once a second
     if (!present.peek() || ageMs > 0) now.value = state.at + ageMs;
     reviewMutes(state);
@@ -82,7 +82,7 @@ function followWhileVisible(): void {
 }
 
 setInterval(() => {
-  if (!document.hidden) now.value = Date.now() + offset;
+  if (!document.hidden) now.value = Date.now() + clockOffsetMs;
 }, 1000);
 effect(() => {
   const { name, hostname } = present.value?.swarm ?? {};

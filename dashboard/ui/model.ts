@@ -98,13 +98,13 @@ export const findings = computed(() => [...problems.value, ...(shown.value?.noti
 /** The summary of the swarm's health. */
 export const verdict = computed(() => {
   const { at } = address.value;
-  const seen = {
+  const verdictInput = {
     state: shown.value,
     connection: connection.value,
     count: problems.value.length,
     muted: problems.value.filter(({ key }) => muted.value.has(key)).length,
   };
-  return verdictOf(at === undefined ? seen : { ...seen, past: at });
+  return verdictOf(at === undefined ? verdictInput : { ...verdictInput, past: at });
 });
 
 /** Returns the link to a view. It keeps the map's grouping and the shown time. */

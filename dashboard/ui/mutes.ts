@@ -22,7 +22,7 @@ export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
     }),
   );
 
-const ITEM = 'natswarm.mutes';
+const STORAGE_KEY = 'natswarm.mutes';
 /** The mutes in a browser that denies storage. They last until the page is closed. */
 let unsaved: Mutes | undefined;
 
@@ -30,7 +30,7 @@ let unsaved: Mutes | undefined;
 export function changeMutes(change: (mutes: Mutes) => Mutes): Mutes {
   const next = change(currentMutes());
   try {
-    localStorage.setItem(ITEM, JSON.stringify(next));
+    localStorage.setItem(STORAGE_KEY, JSON.stringify(next));
   } catch {
     unsaved = next;
   }
@@ -41,7 +41,7 @@ export const currentMutes = (): Mutes => unsaved ?? storedMutes();
 
 function storedMutes(): Mutes {
   try {
-    return { ...(JSON.parse(localStorage.getItem(ITEM) ?? '{}') as Mutes) };
+    return { ...(JSON.parse(localStorage.getItem(STORAGE_KEY) ?? '{}') as Mutes) };
   } catch {
     return {};
   }

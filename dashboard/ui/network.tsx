@@ -19,7 +19,7 @@ export function Network({ id }: { readonly id: string }) {
   );
   const isEncrypted =
     details?.isEncrypted || (state.swarm.encrypted && details?.driver === 'overlay');
-  const others = ({ networks = [] }: PageService): string =>
+  const otherNetworkNames = ({ networks = [] }: PageService): string =>
     networks
       .filter((each) => each !== network.id)
       .map((each) => state.networks.find((other) => other.id === each)?.name ?? each)
@@ -43,7 +43,7 @@ export function Network({ id }: { readonly id: string }) {
       )}
       <Users
         services={services}
-        more={(service) => others(service) && `also on ${others(service)}`}
+        more={(service) => otherNetworkNames(service) && `also on ${otherNetworkNames(service)}`}
       />
     </>
   );

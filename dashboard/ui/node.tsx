@@ -91,11 +91,11 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
   const isOpen = useSignal(false);
   const { cells, services } = state;
   // A cell is the index of one task in the parallel arrays of `cells`. An unused cell has the service -1.
-  const own = cells.node.flatMap((at, cell) =>
+  const nodeCells = cells.node.flatMap((at, cell) =>
     at === number && (cells.service[cell] ?? -1) >= 0 ? [cell] : [],
   );
-  if (own.length === 0 && node.stopping !== undefined) return null;
-  if (own.length === 0)
+  if (nodeCells.length === 0 && node.stopping !== undefined) return null;
+  if (nodeCells.length === 0)
     return (
       <section>
         <h3>Tasks</h3>
@@ -103,15 +103,15 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
       </section>
     );
   const isBad = (cell: number): number => Number(!doesRun(cells.state[cell] ?? 0));
-  const rows = own.toSorted((a, b) => isBad(b) - isBad(a));
+  const rows = nodeCells.toSorted((a, b) => isBad(b) - isBad(a));
   return (
     <section>
-      <h3 id="own">{node.state === 'ready' ? many(own.length, 'task') : 'Previous tasks'}</h3>
+      <h3 id="own">{node.state === 'ready' ? many(nodeCells.length, 'task') : 'Previous tasks'}</h3>
       <table class="slots" aria-labelledby="own">
         <tbody>
           {rows.slice(0, isOpen.value ? rows.length : SHOWN).map((cell) => {
             const service = services[cells.service[cell] ?? -1];
-            const of = cells.state[cell] ?? 0;
+            const taskState = cells.state[cell] ?? 0;
             const name = cellName(state, cell).replace(` on ${node.name}`, '');
             return (
               <tr key={cell}>
@@ -123,8 +123,10 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
                   )}
                 </td>
                 <td class="state">
-                  <Sign kind={signOf[of] ?? 'runs'} />
-                  {of === cellState.lost ? placeNow(state, cell) : stateWords[of]}
+                  <Sign kind={signOf[taskState] ?? 'runs'} />
+                  {taskState === cellState.lost
+                    ? replacementText(state, cell)
+                    : stateWords[taskState]}
                 </td>
                 <td class="when">
                   <Age at={(cells.since[cell] ?? 0) * 1000} />
@@ -143,18 +145,18 @@ function Tasks(props: { readonly number: number; readonly node: PageNode; readon
 const stateWords = ['running', 'running', 'running', 'starting', 'pending', 'failed'];
 
 /** Describes the replacement of a task whose node is down (`lost`): the other task in the same slot of its service. */
-function placeNow({ cells, services, nodes }: State, cell: number): string {
+function replacementText({ cells, services, nodes }: State, cell: number): string {
   const service = cells.service[cell] ?? -1;
   if (services[service]?.mode === 'global') return 'restarts when the node is back';
-  const other = cells.slot.findIndex(
+  const replacementCell = cells.slot.findIndex(
     (slot, each) =>
       slot === cells.slot[cell] &&
       cells.service[each] === service &&
       cells.state[each] !== cellState.lost,
   );
-  const node = nodes[cells.node[other] ?? -1];
-  const isRunning = doesRun(cells.state[other] ?? cellState.waits);
-  if (other < 0) return 'not replaced yet';
+  const node = nodes[cells.node[replacementCell] ?? -1];
+  const isRunning = doesRun(cells.state[replacementCell] ?? cellState.waits);
+  if (replacementCell < 0) return 'not replaced yet';
   return node ? `${isRunning ? 'runs' : 'starting'} on ${node.name}` : 'pending';
 }
 

@@ -120,9 +120,11 @@ function ProblemItem({ problem, state }: { readonly problem: ProblemRow; readonl
 export function Progress(props: { readonly number: number; readonly state: State }) {
   const { cells } = props.state;
   // Each cell is one task. `lost` tasks were on a node that is down, and `next` tasks run the new version.
-  const own = cellsOf(cells, props.number).filter((cell) => cells.state[cell] !== cellState.lost);
-  const done = own.filter((cell) => cells.state[cell] === cellState.next).length;
-  const starting = own.filter((cell) => cells.state[cell] === cellState.starts);
+  const serviceCells = cellsOf(cells, props.number).filter(
+    (cell) => cells.state[cell] !== cellState.lost,
+  );
+  const done = serviceCells.filter((cell) => cells.state[cell] === cellState.next).length;
+  const starting = serviceCells.filter((cell) => cells.state[cell] === cellState.starts);
   const first = starting[0];
   const words =
     starting.length > 1
@@ -132,9 +134,9 @@ export function Progress(props: { readonly number: number; readonly state: State
         : ` ${cellName(props.state, first)} is starting.`;
   return (
     <>
-      <progress value={done} max={Math.max(1, own.length)} aria-label="Updated tasks" />
+      <progress value={done} max={Math.max(1, serviceCells.length)} aria-label="Updated tasks" />
       <p>
-        {formatNumber(done)} of {many(own.length, 'task')} updated.{words}
+        {formatNumber(done)} of {many(serviceCells.length, 'task')} updated.{words}
       </p>
     </>
   );
@@ -142,9 +144,9 @@ export function Progress(props: { readonly number: number; readonly state: State
 
 /** Describes a running update or rollback: by the old and the new image tag, if the image changes. */
 export function updateText({ image, update }: PageService): string {
-  const isBack = update?.state.startsWith('rollback') === true;
-  if (update?.from === undefined) return isBack ? 'is being rolled back' : 'is being updated';
-  return `${isBack ? 'back ' : ''}${tagOf(update.from)} → ${tagOf(image)}`;
+  const isRollback = update?.state.startsWith('rollback') === true;
+  if (update?.from === undefined) return isRollback ? 'is being rolled back' : 'is being updated';
+  return `${isRollback ? 'back ' : ''}${tagOf(update.from)} → ${tagOf(image)}`;
 }
 
 function Update(props: {
@@ -207,7 +209,8 @@ function Services({
 }
 
 /** Formats the time of a next run, with the date only if it is more than a day ahead. */
-const next = (at: number, now: number): string => (at - now < DAY ? clock(at) : moment(at, now));
+const nextRunText = (at: number, now: number): string =>
+  at - now < DAY ? clock(at) : moment(at, now);
 
 /** Renders a service's row. `isFirst` marks the first row of a stack. `service.jobs` is set for a job template, and counts its jobs. */
 function Service(props: {
@@ -223,7 +226,7 @@ function Service(props: {
   const sign =
     props.sign ?? (isUpdating(service) ? 'next' : isShort && !isPast.value ? 'starts' : undefined);
   const href = hrefOf({ kind: 'service', id: service.id });
-  const point = (at?: number) => () => {
+  const hoverHandler = (at?: number) => () => {
     hovered.value = at;
   };
   // A row that is removed under the pointer gets no `mouseleave`.
@@ -234,7 +237,11 @@ function Service(props: {
     [number],
   );
   return (
-    <tr class={isFirst ? 'first' : undefined} onMouseEnter={point(number)} onMouseLeave={point()}>
+    <tr
+      class={isFirst ? 'first' : undefined}
+      onMouseEnter={hoverHandler(number)}
+      onMouseLeave={hoverHandler()}
+    >
       <td class="stack">{isFirst ? service.stack : ''}</td>
       <td>
         <a href={href}>{shortName(service)}</a>
@@ -256,7 +263,7 @@ function Service(props: {
         {service.nextRunAt === undefined || isPast.value ? (
           <Age at={service.changedAt} />
         ) : (
-          `next ${next(service.nextRunAt, shownAt.value)}`
+          `next ${nextRunText(service.nextRunAt, shownAt.value)}`
         )}
       </td>
     </tr>

@@ -15,13 +15,13 @@ const keys = [
 /** Renders the search dialog, which finds objects by name and past states by time. */
 export function Search({ onClose }: { readonly onClose: () => void }) {
   const dialog = useModal();
-  const words = useSignal('');
+  const query = useSignal('');
   const chosen = useSignal(0);
   const { data: files = [], error } = useFetch<readonly FileRow[]>('files');
-  const taskId = taskIdIn(words.value);
+  const taskId = taskIdIn(query.value);
   const { data: task } = useFetch<PageTask>(taskId && `tasks/${taskId}`);
   const state = present.value;
-  const found = state ? find(words.value, state, { files, task }, now.value) : [];
+  const found = state ? find(query.value, state, { files, task }, now.value) : [];
   // Without a match, the default has neither a view nor a time, so Enter only closes the dialog.
   const open = ({ view, at }: Found | undefined = { kind: 'time', label: '', more: '' }): void => {
     dialog.current?.close();
@@ -46,9 +46,9 @@ export function Search({ onClose }: { readonly onClose: () => void }) {
         aria-controls="found"
         aria-activedescendant={found.length > 0 ? `found-${chosen.value}` : undefined}
         autocomplete="off"
-        value={words.value}
+        value={query.value}
         onInput={(event) => {
-          words.value = event.currentTarget.value;
+          query.value = event.currentTarget.value;
           chosen.value = 0;
         }}
         onKeyDown={onKeyDown}

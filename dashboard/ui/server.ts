@@ -21,10 +21,10 @@ const PAST_MS = 120_000;
 export function serverAt(token: () => string, request: typeof fetch): Server {
   const send = async (path: string, init: RequestInit): Promise<Response> => {
     const headers = { authorization: `Bearer ${token()}`, 'content-type': 'application/json' };
-    const late = new AbortController();
+    const timeout = new AbortController();
     const ms = path.startsWith('past?') ? PAST_MS : RESPONSE_MS;
-    const timer = setTimeout(() => late.abort(new Error(lateText(path, ms))), ms);
-    const signal = AbortSignal.any(init.signal ? [init.signal, late.signal] : [late.signal]);
+    const timer = setTimeout(() => timeout.abort(new Error(timeoutText(path, ms))), ms);
+    const signal = AbortSignal.any(init.signal ? [init.signal, timeout.signal] : [timeout.signal]);
     const response = await request(`/api/${path}`, { ...init, headers, signal }).finally(() =>
       clearTimeout(timer),
     );
@@ -46,7 +46,7 @@ export function serverAt(token: () => string, request: typeof fetch): Server {
   };
 }
 
-const lateText = (path: string, ms: number): string =>
+const timeoutText = (path: string, ms: number): string =>
   `no response within ${ms / 1000} s${path === 'actions' ? ', so the outcome is unknown' : ''}; if many windows of the dashboard are visible, close some`;
 
 async function messageOf(response: Response): Promise<string> {

@@ -106,9 +106,11 @@ function revisionOf({ cells }: State, number: number, service: PageService): str
 
 function subtitle(service: PageService, { cells }: State, number: number): string {
   // Each cell is one task. The states up to `last` are those of running tasks.
-  const count = cellsOf(cells, number).filter((cell) => (cells.state[cell] ?? 0) <= cellState.last);
+  const runningCells = cellsOf(cells, number).filter(
+    (cell) => (cells.state[cell] ?? 0) <= cellState.last,
+  );
   const kind = isJob(service)
-    ? `a job, ${jobWords(service, count.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
+    ? `a job, ${jobWords(service, runningCells.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
     : service.mode === 'global'
       ? `global (one task per node), ${formatNumber(service.wanted)} in total`
       : many(service.wanted, 'task');

@@ -51,33 +51,35 @@ export function slotRows(
   const rows = cellsOf(cells, number).map((cell): SlotRow & { readonly isBad: boolean } => {
     const slot = cells.slot[cell] ?? 0;
     const node = cells.node[cell] ?? -1;
-    const of = cells.state[cell] ?? cellState.runs;
+    const taskState = cells.state[cell] ?? cellState.runs;
     const [newest, ...older] = tasks.get(isPerNode ? nodes[node]?.id : slot) ?? [];
     const host = nodes[node]?.name;
     const numbered = [shortName(service), slot || host].filter(Boolean).join('.');
     // `last`: the task still runs the version from before the update.
-    const old = of === cellState.last ? service.update?.from : undefined;
+    const imageBeforeUpdate = taskState === cellState.last ? service.update?.from : undefined;
     return {
       // The slot alone is not unique for a global service (slot 0), or for a task on a node that is down (`lost`) and its replacement.
       // The jobs of a template (`service.jobs`) all have the same slots.
-      key: service.jobs ? String(cell) : `${slot}@${slot > 0 && of !== cellState.lost ? '' : node}`,
+      key: service.jobs
+        ? String(cell)
+        : `${slot}@${slot > 0 && taskState !== cellState.lost ? '' : node}`,
       name: (isPerNode && host) || numbered,
-      sign: signOf[of] ?? 'runs',
-      words: words[of] ?? '',
+      sign: signOf[taskState] ?? 'runs',
+      words: words[taskState] ?? '',
       node,
       // A job may have an earlier image than its template.
-      tag: service.jobs ? '' : tagOf(newest?.image ?? old ?? service.image),
+      tag: service.jobs ? '' : tagOf(newest?.image ?? imageBeforeUpdate ?? service.image),
       since: (cells.since[cell] ?? 0) * 1000,
       ...(newest && { task: newest.id }),
       ...(newest?.error !== undefined && { error: newest.error }),
-      before: older.slice(0, BEFORE_MAX).map(previous),
-      isBad: !doesRun(of) && of !== cellState.lost,
+      before: older.slice(0, BEFORE_MAX).map(describeEarlierTask),
+      isBad: !doesRun(taskState) && taskState !== cellState.lost,
     };
   });
   return rows.toSorted((a, b) => Number(b.isBad) - Number(a.isBad));
 }
 
-function previous({ state, exitCode, error }: PageTask): Previous {
+function describeEarlierTask({ state, exitCode, error }: PageTask): Previous {
   const isBad = state === 'failed' || state === 'rejected';
   const code = isBad && exitCode !== undefined ? ` with exit code ${exitCode}` : '';
   const why = isBad && code === '' && error !== undefined ? `: ${error}` : '';

@@ -11,7 +11,7 @@ export interface FetchState<Data> {
   readonly error?: string;
 }
 
-const PAUSE_MS = 1000;
+const MIN_INTERVAL_MS = 1000;
 const REFRESH_MS = 10_000;
 
 /**
@@ -23,7 +23,7 @@ export function useFetch<Data>(path: string | undefined, revision = ''): FetchSt
   useEffect(() => {
     if (path === undefined || !isLive.value) return undefined;
     const { path: before, at = 0 } = latest.peek();
-    const delayMs = before === path ? Math.max(0, at + PAUSE_MS - Date.now()) : 0;
+    const delayMs = before === path ? Math.max(0, at + MIN_INTERVAL_MS - Date.now()) : 0;
     const load = async (scope: AbortSignal): Promise<void> => {
       latest.value = { path, data: await server.get<Data>(path, scope), at: Date.now() };
     };

@@ -2,13 +2,13 @@
 export type Address = readonly number[];
 
 /** The first 12 bytes of an IPv4-mapped address (`::ffff:0:0/96`). */
-const mapped = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+const ipv4MappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
 /** Parses an IPv4 or IPv6 address, or returns undefined if it is invalid. Zones (`%eth0`) are not supported. */
 export function parseAddress(text: string): Address | undefined {
   if (!text.includes(':')) {
     const v4 = parseV4(text);
-    return v4 === undefined ? undefined : [...mapped, ...v4];
+    return v4 === undefined ? undefined : [...ipv4MappedPrefix, ...v4];
   }
   const halves = text.split('::');
   if (halves.length > 2) return undefined;
@@ -38,7 +38,7 @@ export function parseNetwork(cidr: string): AddressBlock | undefined {
   const [text = '', length = '', ...rest] = cidr.split('/');
   const address = parseAddress(text);
   if (address === undefined || rest.length > 0 || !/^\d{1,3}$/.test(length)) return undefined;
-  const bits = Number(length) + (text.includes(':') ? 0 : mapped.length * 8);
+  const bits = Number(length) + (text.includes(':') ? 0 : ipv4MappedPrefix.length * 8);
   return bits > 128 ? undefined : { address, bits };
 }
 

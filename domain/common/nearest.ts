@@ -4,8 +4,8 @@ function distance(a: string, b: string): number {
   for (let i = 1; i <= a.length; i++) {
     const next = [i];
     for (let j = 1; j <= b.length; j++) {
-      const same = (row[j - 1] ?? 0) + Number(a[i - 1] !== b[j - 1]);
-      next.push(Math.min(same, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+      const substitutionCost = (row[j - 1] ?? 0) + Number(a[i - 1] !== b[j - 1]);
+      next.push(Math.min(substitutionCost, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
     }
     row = next;
   }
@@ -16,13 +16,13 @@ function distance(a: string, b: string): number {
 export function nearest(
   word: string,
   words: readonly string[],
-  most = Math.ceil(word.length / 3),
+  maxEdits = Math.ceil(word.length / 3),
 ): string | undefined {
   const given = word.trim().toLowerCase();
   const found = words
-    .filter((one) => Math.abs(one.length - given.length) <= most)
+    .filter((one) => Math.abs(one.length - given.length) <= maxEdits)
     .map((one) => ({ one, apart: distance(given, one.toLowerCase()) }))
-    .filter(({ apart: edits }) => edits <= most)
+    .filter(({ apart: edits }) => edits <= maxEdits)
     .sort((a, b) => a.apart - b.apart);
   return found[0]?.one;
 }

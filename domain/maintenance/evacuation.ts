@@ -71,8 +71,8 @@ function pausedUpdate(view: View, { service, tasks }: Tenant): string | undefine
   if (!isPaused(service) || service.moving || isGated(service) || isJob(service)) return undefined;
   // The tasks of a replicated database restart with their old spec while its update is paused, so they can move safely.
   if (keepsOldVersions(service)) return undefined;
-  const [check, { Name }] = [new DirtyCheck(service), service.spec];
-  return tasks.some((task) => check.isDirty(task, view.node(task.nodeId)))
+  const [dirtyCheck, { Name }] = [new DirtyCheck(service), service.spec];
+  return tasks.some((task) => dirtyCheck.isDirty(task, view.node(task.nodeId)))
     ? `the update of ${Name} is paused, so its tasks would return with the version that has failed; first roll it back, or update it again`
     : undefined;
 }

@@ -175,14 +175,14 @@ const nonBase64 = /[^A-Za-z0-9+/=\r\n]/;
 const base64Schema = { type: 'string', contentEncoding: 'base64' } as const;
 export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (value, reading) => {
   if (typeof value !== 'string') throw new Mismatch(kindOf(value), '[]uint8');
-  const plain = value.replaceAll(/[\r\n]/g, '');
-  if (!base64.test(plain))
+  const withoutLineBreaks = value.replaceAll(/[\r\n]/g, '');
+  if (!base64.test(withoutLineBreaks))
     throw new Mismatch(
       'string',
       `[]uint8: illegal base64 data at input byte ${Math.max(0, value.search(nonBase64))}`,
     );
-  addSize(reading, plain.length);
-  return plain;
+  addSize(reading, withoutLineBreaks.length);
+  return withoutLineBreaks;
 });
 
 /** Returns a slice type. Nulls are dropped from a slice of pointers (`name` starts with `[]*`), and otherwise become zero values. */
@@ -274,9 +274,9 @@ function isEmpty(value: unknown): boolean {
 
 /** Returns the type of a Go struct. `name` includes its package, e.g. `swarm.TaskSpec`. */
 export function struct<const F extends Fields>(name: string, fields: F): GoType<Decoded<F>> {
-  const slots = Object.entries(fields).map(([key, field]) => ({ key, field }));
+  const declaredFields = Object.entries(fields).map(([key, field]) => ({ key, field }));
   const byName = new Map<string, number>();
-  for (const [i, { key }] of slots.entries()) byName.set(key.toLowerCase(), i).set(key, i);
+  for (const [i, { key }] of declaredFields.entries()) byName.set(key.toLowerCase(), i).set(key, i);
 
   function read(value: unknown, reading: DecodeState): Decoded<F> {
     const source = objectOf(value, name);
@@ -285,7 +285,7 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
       const i = byName.get(key) ?? byName.get(key.toLowerCase());
       const item = source[key];
       if (i === undefined || item === undefined) continue;
-      const field = slots[i]?.field as StructField<unknown>;
+      const field = declaredFields[i]?.field as StructField<unknown>;
       if (item === null) {
         // For `readerOf`, a null in a field that is not nullable counts as a skipped part, so that it returns the cleaned copy.
         if (reading.skipped !== undefined && field.absent !== null) reading.skipped += 1;
@@ -304,8 +304,8 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
 
   function assemble(found: readonly unknown[]): Decoded<F> {
     const out: Record<string, unknown> = {};
-    for (let i = 0; i < slots.length; i++) {
-      const { key, field } = slots[i] as (typeof slots)[number];
+    for (let i = 0; i < declaredFields.length; i++) {
+      const { key, field } = declaredFields[i] as (typeof declaredFields)[number];
       const value = found[i];
       if (value === undefined) {
         if (field.keep === 'always') out[key] = field.absent;
@@ -314,7 +314,9 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
     return out as Decoded<F>;
   }
 
-  const properties = Object.fromEntries(slots.map(({ key, field }) => [key, field.type.schema]));
+  const properties = Object.fromEntries(
+    declaredFields.map(({ key, field }) => [key, field.type.schema]),
+  );
   const schema = { type: 'object', title: name, properties } as const;
   return { name, zero: assemble([]), schema, read };
 }

@@ -21,7 +21,7 @@ export interface StaticSettings {
 
 const trustedIps = 'forwardedheaders.trustedips';
 const timeout = (kind: string): string => `transport.respondingtimeouts.${kind}timeout`;
-const namesOf = (option: string): readonly string[] =>
+const entryPointFlagsOf = (option: string): readonly string[] =>
   ['https', 'http'].map((entryPoint) => `--entrypoints.${entryPoint}.${option}`);
 
 /** Finds the last argument with this name, ignoring case, or returns `at: -1`. `count` is 2 if its value is the next argument. */
@@ -60,7 +60,7 @@ export function withSettings(before: readonly string[], given: StaticSettings): 
   const { trustedProxies, accessLog } = given;
   let args = [...before, ...missingIn(before)] as readonly string[];
   const set = (option: string, value: string): void => {
-    for (const name of namesOf(option)) args = withArgument(args, name, value);
+    for (const name of entryPointFlagsOf(option)) args = withArgument(args, name, value);
   };
   for (const kind of ['read', 'write', 'idle'] as const) {
     const text = given[`${kind}Timeout`];
@@ -82,7 +82,7 @@ export function withSettings(before: readonly string[], given: StaticSettings): 
 /** Returns the settings for load balancers in front of the proxy: their trusted addresses, and the path of their health check. */
 export function frontSettingsOf(view: View): FrontSettings {
   const { Args = [] } = proxyServiceOf(view)?.spec.TaskTemplate.ContainerSpec ?? {};
-  const [list = ''] = namesOf(trustedIps).flatMap((name) => find(Args, name).value || []);
+  const [list = ''] = entryPointFlagsOf(trustedIps).flatMap((name) => find(Args, name).value || []);
   const trusted = networksIn(list.split(',').flatMap((word) => word.trim() || [])) ?? [];
   return compact({ trusted, healthPath: view.get('proxy', proxyId)?.healthPath });
 }

@@ -99,23 +99,23 @@ export function backendsOf(
   route: ServiceRoute,
 ): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS' | 'scheme'> {
   const { spec, endpoint } = route.service;
-  const at = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
+  const backendsAt = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
     addresses
       .filter(({ networkId }) => isProxyNetwork(view, networkId))
       .map(({ address }) => `${address}:${port}`);
   const { ready, leaving, unready, coming: starting } = tasksOf(view, route);
   // These tasks were ready at their last report, but get no requests now, usually because their node is down.
-  const silent = unready.filter((task) => wasReady(route, task));
+  const formerlyReady = unready.filter((task) => wasReady(route, task));
   // Requests wait for such a node to return, or for a replacement task, but not for a task that is stranded there after its grace period.
-  const coming = [...starting, ...silent.filter(({ isStranded }) => !isStranded)];
+  const coming = [...starting, ...formerlyReady.filter(({ isStranded }) => !isStranded)];
   const draining = leaving.length > 0 && { drainS: Math.ceil(drainLimitOf(spec.Labels) / 1_000) };
   // Holds the route while a task is expected, or the service is scaled to zero. In `dnsrr` mode there is no virtual IP to wait on.
   if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
-    const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
-    const targets = isByTasks
+    const hasNoVirtualIp = spec.EndpointSpec?.Mode === 'dnsrr';
+    const targets = hasNoVirtualIp
       ? coming.flatMap(({ addresses = [] }) => addresses)
       : endpoint?.virtualIps;
-    const backends = expectedPorts(route, coming).flatMap((port) => at(port, targets));
+    const backends = expectedPorts(route, coming).flatMap((port) => backendsAt(port, targets));
     if (backends.length > 0)
       return {
         backends,
@@ -127,8 +127,8 @@ export function backendsOf(
       };
   }
   // Without a ready task, one that is about to stop or whose node is down is better than none, unless the service has 0 replicas.
-  const doubtful = leaving.length > 0 ? leaving : silent;
-  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : doubtful;
+  const lastResorts = leaving.length > 0 ? leaving : formerlyReady;
+  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : lastResorts;
   // a route has one scheme, so it changes when the first task with the new one is ready
   const schemes = usable.map((task) => schemeOf(route, task));
   const scheme =
@@ -136,15 +136,16 @@ export function backendsOf(
       ? route.options.scheme
       : schemes[0];
   const serving = usable.filter((_, i) => schemes[i] === scheme);
-  const tasks = serving.flatMap((task) => at(portOf(route, task), task.addresses)).sort();
+  const tasks = serving.flatMap((task) => backendsAt(portOf(route, task), task.addresses)).sort();
   const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
   // The virtual IP is used only if the service scales on connections (`isCounted`), and no task has to be avoided: it leads to all
   // tasks, including a new one that does not respond or has another scheme.
-  const isUneven =
+  const mustAvoidSomeTask =
     serving.length < usable.length ||
     unready.some((task) => isUnproven(route, task) || isUnchecked(route, task, ports));
-  if (!isCounted(spec) || isUneven) return compact({ backends: tasks, maySleep: false, scheme });
-  const backends = ports.flatMap((port) => at(port, endpoint?.virtualIps));
+  if (!isCounted(spec) || mustAvoidSomeTask)
+    return compact({ backends: tasks, maySleep: false, scheme });
+  const backends = ports.flatMap((port) => backendsAt(port, endpoint?.virtualIps));
   return {
     backends,
     tasks,

@@ -50,24 +50,24 @@ export function reachOf(
   wanted: readonly number[],
 ): Reach {
   const [open, unreachable, forwards]: [number[], string[], string[]] = [[], [], []];
-  const own = listeners.filter(({ address }) => address !== engineResolver);
-  const ports = [...Map.groupBy(own, ({ port }) => port)]
+  const applicationListeners = listeners.filter(({ address }) => address !== engineResolver);
+  const ports = [...Map.groupBy(applicationListeners, ({ port }) => port)]
     .sort(([a], [b]) => Number(wanted.includes(b)) - Number(wanted.includes(a)) || a - b)
     .slice(0, limits.taskSocketsMax);
   for (const [port, all] of ports) {
     const addresses = all.map(({ address }) => address).sort();
     const [first = ''] = addresses;
     // Listeners on one specific IPv4 address, other than loopback.
-    const single = addresses.filter(
+    const specificAddresses = addresses.filter(
       (one) => ipv4Number(one) !== undefined && !one.startsWith('127.'),
     );
     const isEverywhere = addresses.includes('*') || addresses.includes('0.0.0.0');
-    if (isEverywhere || single.length > 0) open.push(port);
+    if (isEverywhere || specificAddresses.length > 0) open.push(port);
     else unreachable.push(`${first.includes(':') ? `[${first}]` : first}:${port}`);
-    if (isEverywhere || single.length === 0) continue;
-    if (!single.includes(proxyAddress))
-      forwards.push(`ip daddr ${proxyAddress} tcp dport ${port} dnat to ${single[0]}`);
-    else if (single.length === 1)
+    if (isEverywhere || specificAddresses.length === 0) continue;
+    if (!specificAddresses.includes(proxyAddress))
+      forwards.push(`ip daddr ${proxyAddress} tcp dport ${port} dnat to ${specificAddresses[0]}`);
+    else if (specificAddresses.length === 1)
       forwards.push(`fib daddr type local tcp dport ${port} dnat to ${proxyAddress}`);
   }
   return { open, unreachable, forwards };

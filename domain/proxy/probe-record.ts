@@ -29,7 +29,7 @@ const timeMs = {
 /** The pause as a multiple of a probe's duration, so that probes take at most about a fiftieth of the application's time. */
 const restFactor = 50;
 /** A connection that is closed after this time counts as silence: the server has given up waiting for its application. */
-const promptMs = 10_000;
+const promptCloseMsMax = 10_000;
 
 /** Returns the record after one more probe, which had the result `seen` and took `tookMs`. */
 export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number): ProbeRecord {
@@ -40,7 +40,7 @@ export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number)
   }
   // Once a task has responded, closing the connection cannot be its design, so that counts as silence.
   const hadResponded = last.failed?.hadResponded ?? last.response.state === 'given';
-  const result = tookMs < promptMs && !hadResponded ? seen : 'silence';
+  const result = tookMs < promptCloseMsMax && !hadResponded ? seen : 'silence';
   const isRepeat = last.failed?.result === result;
   const ms = tookMs + (isRepeat ? last.failed.ms + last.restMs : 0);
   // The pause grows with the duration of the failure, up to about the regular interval.

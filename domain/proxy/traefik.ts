@@ -34,14 +34,15 @@ const freshTransport = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTime
  */
 const mayUseHttp2 = ({ scheme }: SiteRoute): boolean => scheme !== undefined;
 
-const reusesNone = ({ isHeld, drainS }: SiteRoute): boolean => isHeld ?? drainS !== undefined;
+const reusesNoConnections = ({ isHeld, drainS }: SiteRoute): boolean =>
+  isHeld ?? drainS !== undefined;
 
 function http2TransportOf(route: SiteRoute): object {
   const { maySleep, drainS = 0 } = route;
   // The kernel doubles its pauses between connection attempts. 75 s includes the attempt that it makes after about a minute.
   const dialTimeout = `${maySleep ? 75 + 2 * drainS : 4}s`;
   return {
-    ...(reusesNone(route) ? freshTransport : reusingTransport),
+    ...(reusesNoConnections(route) ? freshTransport : reusingTransport),
     // HTTP/2 keeps its connections in any case, and a drain waits for them
     forwardingTimeouts: { ...reusingTransport.forwardingTimeouts, dialTimeout },
     // no CA issues certificates for the addresses of tasks
@@ -69,14 +70,14 @@ export const awaitedBackends = (sites: readonly Site[]): readonly string[] =>
  * Returns the retry middleware with which a request waits for a task. Its pauses add up to a minute, plus the time for which the previous
  * task may drain. The option `timeout` is no alternative, because it can end a request with an empty 200.
  */
-const waiting = (drainS: number): object => ({
+const waitMiddleware = (drainS: number): object => ({
   retry: { attempts: Math.ceil((60 + drainS) * 1.4), initialInterval: '500ms' },
 });
 
 const sharedMiddlewares = {
   redirect: { redirectScheme: { scheme: 'https', permanent: true } },
   retry: { retry: { attempts: 10, initialInterval: '20ms' } },
-  wait: waiting(0),
+  wait: waitMiddleware(0),
   bound: { inFlightReq: { amount: heldRequestsMax } },
   forbid: { ipAllowList: { sourceRange: ['255.255.255.255'] } },
   compress: { compress: { excludedContentTypes: ['text/event-stream'] } },
@@ -163,24 +164,24 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
     return `${name}-${kind}`;
   };
   const retry = (): string =>
-    isHeld && drainS ? define(['wait', waiting(drainS)]) : maySleep ? 'wait' : 'retry';
+    isHeld && drainS ? define(['wait', waitMiddleware(drainS)]) : maySleep ? 'wait' : 'retry';
   const chain = [
     ...Object.entries(ownMiddlewares(route)).map(define),
     ...(compresses ? ['compress'] : []),
     ...(isHeld ? ['bound'] : []),
     ...(mayUseHttp2(route) ? [] : [retry()]),
   ];
-  const allowing = (kind: string, more?: object): readonly string[] =>
+  const chainWithAllowList = (kind: string, more?: object): readonly string[] =>
     allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
   const rule = `Host(\`${host}\`)${pathRule(route)}`;
   // Longer paths win. The factor leaves a step free for the routers of forwarded requests below.
   const priority = priorities.routes + 2 * route.path.length;
   const direct = { entryPoints: ['https'], rule, priority, service: name };
   // These are the names of `freshTransport` and `reusingTransport` in the configuration.
-  const shared = reusesNone(route) ? 'held' : 'kept';
+  const sharedTransportName = reusesNoConnections(route) ? 'held' : 'kept';
   if (mayUseHttp2(route)) http.serversTransports[name] = http2TransportOf(route);
-  http.services[name] = serviceOf(host, route, mayUseHttp2(route) ? name : shared);
-  http.routers[name] = { ...direct, middlewares: allowing('allow'), tls: {} };
+  http.services[name] = serviceOf(host, route, mayUseHttp2(route) ? name : sharedTransportName);
+  http.routers[name] = { ...direct, middlewares: chainWithAllowList('allow'), tls: {} };
   // An application may order certificates itself. Other requests for that path are redirected, and CAs follow that.
   if (route.path === '' && !route.redirectTo && !isRestricted(route))
     http.routers[`${name}-acme`] = {
@@ -191,15 +192,25 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
     };
   if (front.trusted.length === 0) return;
   // behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted
-  const middlewares = allowing('allow-forwarded', { ipStrategy: { excludedIPs: front.trusted } });
+  const middlewares = chainWithAllowList('allow-forwarded', {
+    ipStrategy: { excludedIPs: front.trusted },
+  });
   const forwarded = { ...direct, priority: priority + 1, middlewares };
   // Matching on these headers is safe, because Traefik overwrites them in requests from untrusted clients.
-  const has = (header: string, value: string): string =>
+  const ruleWithForwardedHeader = (header: string, value: string): string =>
     `${rule} && HeaderRegexp(\`X-Forwarded-${header}\`, \`${value}\`)`;
   // A load balancer that has terminated TLS forwards the request over HTTP. It is served instead of being redirected.
-  const plain = { entryPoints: ['http'], rule: has('Proto', '(?i)^(https|wss)(,|$)') };
-  http.routers[`${name}-plain`] = { ...forwarded, ...plain };
-  if (allow) http.routers[`${name}-forwarded`] = { ...forwarded, rule: has('For', '.'), tls: {} };
+  const overHttp = {
+    entryPoints: ['http'],
+    rule: ruleWithForwardedHeader('Proto', '(?i)^(https|wss)(,|$)'),
+  };
+  http.routers[`${name}-plain`] = { ...forwarded, ...overHttp };
+  if (allow)
+    http.routers[`${name}-forwarded`] = {
+      ...forwarded,
+      rule: ruleWithForwardedHeader('For', '.'),
+      tls: {},
+    };
 }
 
 /** Returns the same router twice, with and without TLS. */

@@ -158,7 +158,7 @@ function standingOf(
   const { Name: name, TaskTemplate } = spec;
   const image = TaskTemplate.ContainerSpec.Image.replace(/@.*/, '');
   const reports = requestedIds.flatMap((nodeId) => {
-    const report = reportOf(serviceId, nodeId) ?? (isQuiet ? undefined : begun);
+    const report = reportOf(serviceId, nodeId) ?? (isQuiet ? undefined : assumedFetching);
     return report ? { ...report, host: hostOfNode(view, nodeId) } : [];
   });
   const inState = (wanted: FetchReport['state']): typeof reports =>
@@ -191,7 +191,7 @@ function standingOf(
 }
 
 /** Stands in for the report of a node that has not responded yet. */
-const begun: FetchReport = { state: 'fetching' };
+const assumedFetching: FetchReport = { state: 'fetching' };
 
 function platformText({ TaskTemplate: { Placement } }: ServiceSpec): string {
   // Attestations are listed as images of an unknown platform.

@@ -69,12 +69,12 @@ export const endRelease = (
 export function deadlineOf(view: View, release: Release, now: number) {
   const { id, stack, drainingSince, outcome, undone, work } = release;
   // The stored deadline, postponed by the time that the present drain has taken.
-  const drained = (release.deadline ?? 0) + now - (drainingSince ?? now);
+  const postponedDeadline = (release.deadline ?? 0) + now - (drainingSince ?? now);
   const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
   const limitMs = undone ? releaseTimeMs.undo : (work?.timeoutMs ?? 0);
-  const deadline = Math.max(drained, lastMemberUpAt(view, services) + limitMs);
+  const deadline = Math.max(postponedDeadline, lastMemberUpAt(view, services) + limitMs);
   const drains = services.some((service) => isDraining(view, service, now));
-  if (deadline === drained && drains === (drainingSince !== undefined))
+  if (deadline === postponedDeadline && drains === (drainingSince !== undefined))
     return { deadline, changes: [] };
   const fields = { deadline, drainingSince: drains ? now : undefined };
   return { deadline, changes: [patchOf('release', id, fields)] };
@@ -196,10 +196,10 @@ function keepChanges(view: View, release: Release): readonly Change[] {
   const content = contentOf(view, stack, work?.pruned);
   // A repeat must not write changes that were made outside a deploy into the earlier release's content.
   const isDrift = isRepeat && !isSameContent(content, owner.content);
-  const isKnown = isDrift || sameData(content, owner.content);
+  const keepsRecordedContent = isDrift || sameData(content, owner.content);
   return [
     ...(work?.pruned ?? []).map((id): Change => ({ op: 'delete', kind: 'service', id })),
-    ...(isKnown ? [] : [patchOf('release', owner.id, { content })]),
+    ...(keepsRecordedContent ? [] : [patchOf('release', owner.id, { content })]),
   ];
 }
 
@@ -274,9 +274,9 @@ function fail(
   now: number,
 ): readonly Change[] {
   const { id, work } = release;
-  const noted = patchOf('release', id, { failure: failureOf(what, causes) });
+  const failureChange = patchOf('release', id, { failure: failureOf(what, causes) });
   // `work.before`, the snapshot of the stack before the release, exists only if a failure is to be rolled back automatically.
-  if (work?.before === undefined) return [noted, endRelease(release, 'failed', now)];
+  if (work?.before === undefined) return [failureChange, endRelease(release, 'failed', now)];
   const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
   const phase = {
     ...(likelyNodes.length > 0
@@ -287,7 +287,7 @@ function fail(
     failingSince: undefined,
   };
   return [
-    noted,
+    failureChange,
     patchOf('release', id, { outcome: 'rolling-back', drainingSince: undefined, ...phase }),
   ];
 }

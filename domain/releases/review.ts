@@ -82,8 +82,10 @@ function culpritOf(
   earlyUntil: number,
 ): string | undefined {
   if (!isGood(release)) return undefined;
-  const spared = excusedAndUnchangedIn(view, release);
-  return crashingIn(view, release.stack, now, earlyUntil).find((name) => !spared.includes(name));
+  const excusedNames = excusedAndUnchangedIn(view, release);
+  return crashingIn(view, release.stack, now, earlyUntil).find(
+    (name) => !excusedNames.includes(name),
+  );
 }
 
 /**

@@ -161,8 +161,8 @@ export function serviceStandings(
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
       // A rolled-back update fails the release, unless that is a rollback itself, or the update began before it.
-      const isEarlier = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
-      const acceptsRollback = isRollback || isEarlier;
+      const isEarlierUpdate = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
+      const acceptsRollback = isRollback || isEarlierUpdate;
       const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
       const judged = ignoresPause && hasOwnSpec ? unpaused(service) : service;
       const standing = standingOf(view, observeService(view, judged, now), acceptsRollback, now);

@@ -20,8 +20,8 @@ export function hasOnlyWatchedTasks(view: View, stack: string, watch: Watch, now
     if (isTerminal(status.state)) return meta.updatedAt <= watch.until;
     // A node that has returned from an outage may not have reported yet that a reboot stopped the task. So the task counts as
     // running only since the later of its start and that return.
-    const since = Math.max(runningAt, view.node(nodeId)?.backAt ?? 0);
-    return isWanted(desired) && isNodeUp(view, nodeId) && since <= watch.from;
+    const runningSince = Math.max(runningAt, view.node(nodeId)?.backAt ?? 0);
+    return isWanted(desired) && isNodeUp(view, nodeId) && runningSince <= watch.from;
   };
   // A dry run of the service's planner must find nothing to do. The release may be checked before, say, a job gets its next tasks.
   const isSettled = ({ id }: Service): boolean =>

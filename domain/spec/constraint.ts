@@ -30,8 +30,8 @@ function parseConstraint(text: string): Constraint {
   const value = text.slice(at + operator.length).trim();
   if (!keyPattern.test(key)) throw new Fault('Unknown', `key '${key}' is invalid`);
   if (!valuePattern.test(value)) throw new Fault('Unknown', `value '${value}' is invalid`);
-  const own = matcher(key, operator, value);
-  const [same, equal] = [
+  const matchesAttributes = matcher(key, operator, value);
+  const [thisText, equalityText] = [
     constraintText({ key, operator, value }),
     constraintText({ key, operator: '==', value }),
   ];
@@ -39,8 +39,8 @@ function parseConstraint(text: string): Constraint {
   const matches: Matcher = (node) => {
     const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/(?:(?<!\s)\s+)?,\s*/);
     return listed === undefined
-      ? own(node)
-      : listed.includes(same) || (own(node) && !listed.includes(equal));
+      ? matchesAttributes(node)
+      : listed.includes(thisText) || (matchesAttributes(node) && !listed.includes(equalityText));
   };
   return { key, operator, value, matches };
 }
@@ -64,12 +64,12 @@ export const nodeMatches = (constraints: readonly Constraint[], node: Node): boo
 type Matcher = Constraint['matches'];
 
 function matcher(key: string, operator: Constraint['operator'], value: string): Matcher {
-  const wanted = operator === '==';
+  const wantsEqual = operator === '==';
   const isEqual = key.toLowerCase() === 'node.ip' ? addressEquals(value) : textEquals(key, value);
   // Unknown keys and invalid addresses parse, but match no node.
   if (isEqual === undefined) return () => false;
   const name = nameIn(key.toLowerCase(), value);
-  if (name === undefined || !wanted) return (node) => isEqual(node) === wanted;
+  if (name === undefined || !wantsEqual) return (node) => isEqual(node) === wantsEqual;
   // `==` does not match a hostname or address that another node had first (`borrowed`), so that no node can take that one's tasks.
   return (node) => isEqual(node) && node.borrowed?.includes(name) !== true;
 }
@@ -119,14 +119,14 @@ export function labelReader(key: string): Reader | undefined {
   const lower = key.toLowerCase();
   if (lower.startsWith(nodeLabels) && key.length > nodeLabels.length) {
     const name = key.slice(nodeLabels.length);
-    return (node) => own(node.spec.Labels, name);
+    return (node) => ownLabel(node.spec.Labels, name);
   }
   if (lower.startsWith(engineLabels) && key.length > engineLabels.length) {
     const name = key.slice(engineLabels.length);
-    return (node) => own(node.description?.engine.labels ?? {}, name);
+    return (node) => ownLabel(node.description?.engine.labels ?? {}, name);
   }
   return undefined;
 }
 
-const own = (labels: Labels, key: string): string =>
+const ownLabel = (labels: Labels, key: string): string =>
   Object.hasOwn(labels, key) ? (labels[key] ?? '') : '';

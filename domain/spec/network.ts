@@ -63,10 +63,10 @@ export function networkPluginIn(
   apiVersion: string,
 ): { readonly driver: string; readonly isForSwarm: boolean } | undefined {
   const { Driver: driver, Scope } = decode(createType, input, apiVersion);
-  return isOfPlugin(driver) ? { driver, isForSwarm: Scope === 'swarm' } : undefined;
+  return needsPlugin(driver) ? { driver, isForSwarm: Scope === 'swarm' } : undefined;
 }
 
-const isOfPlugin = (driver: string): boolean =>
+const needsPlugin = (driver: string): boolean =>
   driver !== '' && driver !== 'overlay' && driver !== 'host' && !localDrivers.has(driver);
 
 /**
@@ -84,7 +84,7 @@ export function networkSpecFrom(input: unknown, apiVersion: string, plugin?: str
   return {
     Name,
     Labels,
-    Driver: (isOfPlugin(wire.Driver) && plugin) || wire.Driver || 'overlay',
+    Driver: (needsPlugin(wire.Driver) && plugin) || wire.Driver || 'overlay',
     Options,
     Internal,
     Attachable,
@@ -146,7 +146,7 @@ function checkDriver(wire: Wire, hasPlugin: boolean): void {
     throw daemonFault('PermissionDenied', 'Ingress network can only be global scope network');
   if (Driver === 'host')
     throw daemonFault('PermissionDenied', 'only one instance of "host" network is allowed');
-  if (isOfPlugin(Driver) && !hasPlugin)
+  if (needsPlugin(Driver) && !hasPlugin)
     throw daemonFault('NotFound', `plugin ${quote(Driver)} not found`);
   if ((ConfigFrom?.Network ?? '') === '') return;
   if (isOverlay) throw badRequest('an overlay network cannot use a configuration network');

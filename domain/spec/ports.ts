@@ -74,13 +74,13 @@ export function withAllocatedPorts(
   allocated: readonly PortConfig[],
 ): readonly PortConfig[] {
   const fixed = new Set(ports.filter((port) => !needsPublishedPort(port)).map(portKey));
-  const chosen = allocated.filter((port) => isMeshPort(port) && !fixed.has(portKey(port)));
+  const reusable = allocated.filter((port) => isMeshPort(port) && !fixed.has(portKey(port)));
   return ports.map((port) => {
     if (!isMeshPort(port) || !needsPublishedPort(port)) return port;
-    const i = chosen.findIndex(
+    const i = reusable.findIndex(
       ({ Protocol, TargetPort }) => Protocol === port.Protocol && TargetPort === port.TargetPort,
     );
-    const [allocatedPort] = i < 0 ? [] : chosen.splice(i, 1);
+    const [allocatedPort] = i < 0 ? [] : reusable.splice(i, 1);
     return allocatedPort?.PublishedPort === undefined
       ? port
       : { ...port, PublishedPort: allocatedPort.PublishedPort };

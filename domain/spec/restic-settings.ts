@@ -106,24 +106,24 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   if (roots.length === 0 && !(RESTIC_CACERT ?? AWS_CA_BUNDLE ?? '/').startsWith('/'))
     throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
   // The fallbacks follow: the password as earlier versions parsed it, then the location too, then the secret's older password lines.
-  const password = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
+  const withLiteralPassword = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
   const location = literal['RESTIC_REPOSITORY'] ?? '';
   // Earlier versions refused a location that is only valid without its comment, so no repository can exist there.
-  const misplaced = /^["']/.test(location)
-    ? password
-    : { ...password, RESTIC_REPOSITORY: location };
-  const earlier = [password, misplaced].filter(
-    (one, i) => !sameData(one, i === 0 ? variables : password),
+  const withLiteralLocation = /^["']/.test(location)
+    ? withLiteralPassword
+    : { ...withLiteralPassword, RESTIC_REPOSITORY: location };
+  const literalFallbacks = [withLiteralPassword, withLiteralLocation].filter(
+    (one, i) => !sameData(one, i === 0 ? variables : withLiteralPassword),
   );
-  const others = [
-    ...earlier,
+  const fallbacks = [
+    ...literalFallbacks,
     ...passwordsIn(text)
       .slice(1)
       .map((one) => ({ ...variables, RESTIC_PASSWORD: one })),
   ];
   const readingsOf = (name: string): ResticSettings['readings'] => [
     environmentOf(variables, name),
-    ...others.map((one) => environmentOf(one, name)),
+    ...fallbacks.map((one) => environmentOf(one, name)),
   ];
   const [name, ...formerNames] = repositoryNames(base, volume);
   return {

@@ -132,8 +132,8 @@ function checkMode({ Replicated, ReplicatedJob }: ServiceMode): void {
 }
 
 /** Throws for a count that is negative or too large. Negative numbers arrive as huge ones, because clients send unsigned integers. */
-function checkCount(count: number, what: string, positive: string): void {
-  if (count >= 2 ** 63) throw invalid(`${what} ${positive}`);
+function checkCount(count: number, what: string, signRequirement: string): void {
+  if (count >= 2 ** 63) throw invalid(`${what} ${signRequirement}`);
   if (count > limits.replicasMax) throw invalid(`${what} be at most ${limits.replicasMax}`);
 }
 

@@ -24,8 +24,8 @@ function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): M
     updatedAt: tx.at,
   };
   if (!table[change.kind].hasVersionOfSpec) return meta;
-  const isWritten = change.op !== 'patch' || 'spec' in change.fields;
-  return { ...meta, versionOfSpec: isWritten ? tx.index : (before?.versionOfSpec ?? tx.index) };
+  const writesSpec = change.op !== 'patch' || 'spec' in change.fields;
+  return { ...meta, versionOfSpec: writesSpec ? tx.index : (before?.versionOfSpec ?? tx.index) };
 }
 
 /** Applies a patch, and removes the fields that it sets to undefined. It avoids `delete`, which makes V8 use a slow hash table. */

@@ -67,8 +67,11 @@ interface HostPort {
 
 /** Parses a name server's address. It returns nothing for a host name, whose lookup would take a thread that file I/O needs. */
 function hostPortOf(server: string): readonly HostPort[] {
-  const [, host = server, own] = /^([\d.]+):(\d{1,5})$/.exec(server) ?? [];
-  const found = { host: withZone(host), port: own === undefined ? port : Number(own) };
+  const [, host = server, explicitPort] = /^([\d.]+):(\d{1,5})$/.exec(server) ?? [];
+  const found = {
+    host: withZone(host),
+    port: explicitPort === undefined ? port : Number(explicitPort),
+  };
   return isIP(found.host) !== 0 && found.port > 0 && found.port < 0x1_0000 ? [found] : [];
 }
 

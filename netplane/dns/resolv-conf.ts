@@ -61,9 +61,9 @@ export function resolvConf(
   const inherited = settingsIn(ofMachine);
   // a single dot means none
   const search = (Search.length > 0 ? Search : inherited.search).filter((domain) => domain !== '.');
-  const own = Options.length > 0 ? Options : inherited.options;
-  const hasDots = own.some((option) => option.startsWith('ndots:'));
-  const options = hasDots ? own : ['ndots:0', ...own];
+  const baseOptions = Options.length > 0 ? Options : inherited.options;
+  const hasDots = baseOptions.some((option) => option.startsWith('ndots:'));
+  const options = hasDots ? baseOptions : ['ndots:0', ...baseOptions];
   return [
     ...(needsEngine ? [`nameserver ${engineResolver}`] : []),
     `nameserver ${gateway}`,
@@ -103,17 +103,18 @@ export const nameSource = (
     const { options } = ofTask === '' ? machine : task;
     const timeoutMs = timeoutIn(options);
     if (!names.mayResolveExternal(client)) return { servers: [], timeoutMs };
-    const own = ownServersIn(ofTask);
-    const known = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
-    const { reachable, sources } = routesTo(names, client, own);
-    const servers = own.length > 0 ? reachable : known;
+    const ownServers = ownServersIn(ofTask);
+    const machineServers = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
+    const { reachable, sources } = routesTo(names, client, ownServers);
+    const servers = ownServers.length > 0 ? reachable : machineServers;
     // The engine's resolver (127.0.0.11) looks up all external names of such a standalone container, if it knows all of its servers.
     // It takes three servers and the gateway is one of them, so only the daemon can query a third server of the container.
-    const isLeftToEngine = inRunDir === '' && own.length > 0 && own.length < engineServersMax;
+    const isLeftToEngine =
+      inRunDir === '' && ownServers.length > 0 && ownServers.length < engineServersMax;
     // The engine's resolver runs inside the container's network, so it can try unknown names on servers that this machine cannot reach.
     const mayEngineKnowMore =
       task.nameservers.includes(engineResolver) &&
-      (reachable.length < own.length || own.some(isOwnLoopback));
+      (reachable.length < ownServers.length || ownServers.some(isOwnLoopback));
     const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
     return {
       servers: [...servers.slice(first), ...servers.slice(0, first)],

@@ -70,14 +70,19 @@ export class ResolvFiles {
       Options = [],
       Search = [],
     } = usableDns(task.spec.ContainerSpec.DNSConfig);
-    const own = ownServersAmong(Nameservers, gateway);
+    const ownServers = ownServersAmong(Nameservers, gateway);
     // The host cannot reach a virtual IP, a container of another node, or the container's loopback. The engine's resolver can.
-    const needsEngine = own.some(
+    const needsEngine = ownServers.some(
       (one) => isOwnLoopback(one) || subnets.some((subnet) => isInSubnet(subnet, one)),
     );
-    const text = resolvConf(gateway, { Nameservers: own, Options, Search }, ofMachine, needsEngine);
+    const text = resolvConf(
+      gateway,
+      { Nameservers: ownServers, Options, Search },
+      ofMachine,
+      needsEngine,
+    );
     // An attachment is the task that represents a standalone container (`docker run --network`).
-    const recordDir = isAttachment(task) && own.length > 0 ? this.#standaloneDir : this.#dir;
+    const recordDir = isAttachment(task) && ownServers.length > 0 ? this.#standaloneDir : this.#dir;
     const copy = join(this.#dir, task.id + copySuffix);
     await Promise.all([recordDir, this.#dir].map((dir) => mkdir(dir, { recursive: true })));
     await Promise.all([writeFile(join(recordDir, task.id), text), writeFile(copy, text)]);
@@ -86,7 +91,10 @@ export class ResolvFiles {
     if (root?.uid) await chown(copy, root.uid, root.gid);
     this.#watch();
     const options = withHiddenNdots(Options.length > 0 ? Options : optionsIn(ofMachine));
-    return { resolvConf: copy, engineDns: { servers: engineServers(gateway, own), options } };
+    return {
+      resolvConf: copy,
+      engineDns: { servers: engineServers(gateway, ownServers), options },
+    };
   }
 
   async remove(taskId: string): Promise<void> {

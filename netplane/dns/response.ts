@@ -67,7 +67,7 @@ export function resolveQuery(
   // Record types that the name does not have are empty, which is not an error.
   const recordsOf = (type: 'A' | 'AAAA', addresses: readonly string[]): readonly Answer[] =>
     question.type === type || (question.type as string) === 'ANY'
-      ? (found.isOrdered ? addresses : shuffled(addresses, order)).map((data) =>
+      ? (found.isOrdered ? addresses : rotated(addresses, order)).map((data) =>
           record(question, type, data),
         )
       : [];
@@ -170,7 +170,7 @@ function response(
   return Buffer.concat([head, ...sent, ...tail]);
 }
 
-function shuffled(addresses: readonly string[], order: () => number): readonly string[] {
+function rotated(addresses: readonly string[], order: () => number): readonly string[] {
   if (addresses.length < 2) return addresses;
   const start = Math.floor(order() * addresses.length);
   return [...addresses.slice(start), ...addresses.slice(0, start)];

@@ -5,8 +5,8 @@ import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
 /** Number of unused chains, beyond those after the last full load, that cause another full load. */
 const unusedChainsMax = 64;
 /** Name prefixes of the elements for UDP ports: those that lead to tasks, and those that are left to a program of the host. */
-const udpPorts = 'ip udp_services ';
-const closedUdpPorts = 'ip closed udp . ';
+const udpPortPrefix = 'ip udp_services ';
+const closedUdpPortPrefix = 'ip closed udp . ';
 
 /** natswarm's nftables on this machine. While their state is known, only changes are applied; otherwise they are replaced. */
 export class Rules {
@@ -65,9 +65,10 @@ export class Rules {
       if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));
       this.#loaded = previous;
       return [...changes].flatMap(([name, { was, now }]) => {
-        if (was === undefined && name.startsWith(udpPorts)) return name.slice(udpPorts.length);
-        const isOpened = now === undefined && name.startsWith(closedUdpPorts);
-        return isOpened ? name.slice(closedUdpPorts.length) : [];
+        if (was === undefined && name.startsWith(udpPortPrefix))
+          return name.slice(udpPortPrefix.length);
+        const isOpened = now === undefined && name.startsWith(closedUdpPortPrefix);
+        return isOpened ? name.slice(closedUdpPortPrefix.length) : [];
       });
     }
     const chains = new Set<string>();

@@ -127,9 +127,9 @@ export class Devices {
       if (found.routing !== undefined)
         await machine.ip(ruleLines(found.routing.rules, current.length > 0));
       // This is the reason why encrypted networks cannot use the WireGuard tunnel, or undefined if they can.
-      const unsealed = await encryption.update();
-      const before = found.links;
-      const hasCreated = await this.#makeMissing(current, found, unsealed);
+      const tunnelError = await encryption.update();
+      const linksBefore = found.links;
+      const hasCreated = await this.#makeMissing(current, found, tunnelError);
       const isUsed = current.length > 0 || encryption.isInUse;
       // the first run is at the join, so that no task waits for the rules that all networks share
       const needsRules = this.#isFirst || (isUsed && (hasCreated || isUnverified));
@@ -137,7 +137,7 @@ export class Devices {
         hasRemoved || hasCreated ? this.#reinspect() : found,
         needsRules && this.#acceptPackets(),
       ]);
-      await this.#recordResult(current, found, before);
+      await this.#recordResult(current, found, linksBefore);
       this.#isFirst = false;
       problems.resolve('devices');
     } catch (error) {
@@ -171,11 +171,13 @@ export class Devices {
     // A subnet is settled if the engine has created its network (which gives it a name), its bridge exists, and it is still needed.
     const isSettled = ({ id, table, name }: Presence): boolean =>
       name !== '' && links.has(names.bridge(id)) && isNeeded(table, self);
-    const isNew = this.#isFirst || !current.every(isSettled);
+    const needsFullInspection = this.#isFirst || !current.every(isSettled);
     const [networks, firewall, routing] = await Promise.all([
-      isNew ? this.#listEngineNetworks() : undefined,
-      isNew || isUnverified || expectsPorts ? machine.firewall(this.#opensIpv6) : undefined,
-      isNew || isUnverified ? machine.routing() : undefined,
+      needsFullInspection ? this.#listEngineNetworks() : undefined,
+      needsFullInspection || isUnverified || expectsPorts
+        ? machine.firewall(this.#opensIpv6)
+        : undefined,
+      needsFullInspection || isUnverified ? machine.routing() : undefined,
     ]);
     this.#notePublished(firewall);
     return { links, networks, firewall, routing };
@@ -277,20 +279,21 @@ export class Devices {
   async #makeMissing(
     current: readonly Presence[],
     found: ObservedNetworks,
-    unsealed: string | undefined,
+    tunnelError: string | undefined,
   ): Promise<boolean> {
     const { machine } = this.#options;
     const overlays = this.#overlays(current, found);
     // Resize first, because it takes long with many containers, and traffic pauses while devices are replaced.
     await this.#resize(overlays.flatMap(([, overlay]) => portsToResize(overlay, found.links)));
-    let isDone = false;
+    let hasChanged = false;
     for (const [presence, overlay] of overlays) {
       const steps = planOverlay(overlay, found);
       const { isEncrypted } = presence.table.network ?? {};
       // Even without a tunnel, an unencrypted device must be replaced. The firewall then drops the network's packets.
-      presence.unsealed = isEncrypted && unsealed ? new EngineError(unsealed, true) : undefined;
+      presence.unsealed =
+        isEncrypted && tunnelError ? new EngineError(tunnelError, true) : undefined;
       presence.problem = undefined;
-      isDone ||= steps.some((step) => step.do !== 'ports');
+      hasChanged ||= steps.some((step) => step.do !== 'ports');
       if (steps.length === 0) continue;
       try {
         await machine.filterBridges();
@@ -301,7 +304,7 @@ export class Devices {
         presence.problem = problemOf(error as Error);
       }
     }
-    return isDone;
+    return hasChanged;
   }
 
   /** Sets the MTU of containers' ports. A failure is only reported, so that networks are still set up. */
@@ -354,7 +357,7 @@ export class Devices {
   async #recordResult(
     current: readonly Presence[],
     found: ObservedNetworks,
-    before: ObservedNetworks['links'],
+    linksBefore: ObservedNetworks['links'],
   ): Promise<void> {
     const { problems } = this.#options;
     for (const [presence, overlay] of this.#overlays(current, found)) {
@@ -362,7 +365,7 @@ export class Devices {
       const device = found.links.get(vxlan);
       const isHere = presence.problem === undefined && device?.bridge === bridge;
       presence.device = isHere ? device?.index : undefined;
-      if (!before.has(vxlan)) presence.noteCreated();
+      if (!linksBefore.has(vxlan)) presence.noteCreated();
       presence.isSealed = device?.vxlan && device.vxlan.port === sealedPort;
       presence.mtu = overlay.mtu;
       presence.isOverIpv6 = isIPv6(local);
@@ -416,13 +419,19 @@ export class Devices {
       const { network } = table;
       if (network === undefined) return [];
       const addr = underlayAddress(table.get('node', self)?.addr ?? '') ?? '';
-      const card = machine.uplink(addr);
+      const uplinkName = machine.uplink(addr);
       const isOverIpv6 = isIPv6(addr) && !network.isEncrypted;
       const hasIpv6 = presence.hasIpv6 || network.overlay.ipv6 !== undefined;
-      const mtu = containerMtu(network, links.get(card ?? ''), { hasIpv6, isOverIpv6 });
+      const mtu = containerMtu(network, links.get(uplinkName ?? ''), { hasIpv6, isOverIpv6 });
       // If no local interface has the advertised address, as behind NAT, the routes select the source address of VXLAN packets.
-      const any = isOverIpv6 ? '::' : undefined;
-      const overlay = overlayOf(presence, self, names, mtu, card === undefined ? any : addr);
+      const wildcardAddress = isOverIpv6 ? '::' : undefined;
+      const overlay = overlayOf(
+        presence,
+        self,
+        names,
+        mtu,
+        uplinkName === undefined ? wildcardAddress : addr,
+      );
       return overlay === undefined ? [] : [[presence, overlay] as const];
     });
   }

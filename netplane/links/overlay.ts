@@ -68,14 +68,14 @@ export function overlayOf(
   const { name, isInternal, isAttachable, isIngress, isEncrypted, dataPort } = network;
   const { ipv6 } = overlay;
   // On the ingress network each node has its own gateway address, and the IPv6 gateway is derived from that.
-  const own = gateway === overlay.gateway ? undefined : ipv6Of(overlay, gateway);
+  const nodeIpv6Gateway = gateway === overlay.gateway ? undefined : ipv6Of(overlay, gateway);
   return {
     id,
     // the engine's names are unique
     name: subnet === 0 ? name : `${name}.${subnet + 1}`,
     subnet: overlay.subnet,
     gateway,
-    ...(ipv6 && { ipv6: { ...ipv6, gateway: own ?? ipv6.gateway } }),
+    ...(ipv6 && { ipv6: { ...ipv6, gateway: nodeIpv6Gateway ?? ipv6.gateway } }),
     bridge: names.bridge(id),
     mac: gatewayMac(table, self, gateway),
     vxlan: names.vxlan(id),
@@ -110,9 +110,11 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   // Such an address is about to be removed with its route (see `routeLines`), and open connections then depend on natswarm's marks.
   if (exists && engineAddresses(wanted, bridge).length > 0)
     steps.push({ do: 'adopt', subnet: wanted.subnet });
-  const own = exists ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? []) : [];
+  const existingDevices = exists
+    ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? [])
+    : [];
   const lines = [
-    ...own.flatMap((device) => linkLines(device, wanted.mtu)),
+    ...existingDevices.flatMap((device) => linkLines(device, wanted.mtu)),
     ...bridgeLines(wanted, exists ? bridge : undefined),
     ...routeLines(wanted, exists ? bridge : undefined, routing),
     ...vxlanLines(wanted, links.get(wanted.vxlan), exists),
@@ -189,12 +191,12 @@ function routeLines(
   routing: Routing | undefined,
 ): readonly string[] {
   const { bridge, gateway, subnet } = wanted;
-  const own = `${gateway}/32`;
+  const gatewayAddress = `${gateway}/32`;
   const addresses = found?.addresses ?? [];
-  const isAddressed = addresses.includes(own);
+  const isAddressed = addresses.includes(gatewayAddress);
   const isRouted = isAddressed && (routing === undefined || routing.routes.get(subnet) === bridge);
   return [
-    ...(isAddressed ? [] : [`address add ${own} dev ${bridge}`]),
+    ...(isAddressed ? [] : [`address add ${gatewayAddress} dev ${bridge}`]),
     ...engineAddresses(wanted, found).map((one) => `address del ${one} dev ${bridge}`),
     ...(isRouted
       ? []
@@ -219,12 +221,12 @@ function vxlanLines(
 ): readonly string[] {
   const { vxlan: device, bridge, vni, port, local, mtu } = wanted;
   const from = local === undefined ? '' : ` local ${local}`;
-  const before = found?.vxlan?.local;
+  const currentLocal = found?.vxlan?.local;
   // a device cannot change between IPv4 and IPv6
-  const isOfFamily = before === undefined || isIPv6(before) === isIPv6(local ?? '');
+  const isOfFamily = currentLocal === undefined || isIPv6(currentLocal) === isIPv6(local ?? '');
   const isCorrect = found?.vxlan?.vni === vni && found.vxlan.port === port && isOfFamily;
   if (isCorrect && exists && found.bridge === bridge)
-    return from === '' || local === '::' || before === local
+    return from === '' || local === '::' || currentLocal === local
       ? []
       : [`link set dev ${device} type vxlan id ${vni}${from}`];
   return [

@@ -39,10 +39,10 @@ export class Ledger {
   set(wanted: ReadonlyMap<string, Entries>): void {
     for (const owner of wanted.keys())
       for (const name of this.#names.get(owner) ?? [])
-        this.#hold(name, without(this.#holders.get(name), owner));
+        this.#setHolder(name, without(this.#holders.get(name), owner));
     for (const [owner, entries] of wanted) {
       for (const [name, value] of entries)
-        this.#hold(name, { owner, value, before: this.#holders.get(name) });
+        this.#setHolder(name, { owner, value, before: this.#holders.get(name) });
       if (entries.length > 0)
         this.#names.set(
           owner,
@@ -68,7 +68,7 @@ export class Ledger {
   }
 
   /** Replaces a setting's list of owners, and records the change of its value for the next `take`. */
-  #hold(name: string, holder: Holder | undefined): void {
+  #setHolder(name: string, holder: Holder | undefined): void {
     const was = this.#holders.get(name)?.value;
     const change = this.#changes.get(name) ?? { was, now: was };
     change.now = holder?.value;

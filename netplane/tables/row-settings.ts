@@ -33,21 +33,27 @@ const none: RowSettings = { peers: [], elements: [] };
  * @param subnet position of the subnet whose devices are meant
  */
 export function settingsOf(table: Table, key: string, self: string, subnet = 0): RowSettings {
-  const network = table.network && ofSubnet(table.network, subnet);
+  const network = table.network && narrowedToSubnet(table.network, subnet);
   const [kind, id] = key.split('/') as ['network' | 'node' | 'service' | 'task', string];
   const row = table.get(kind, id);
   if (row === undefined || network === undefined) return none;
   switch (row.kind) {
     case 'network':
-      return ofNetwork(network, gatewayOf(table, self, subnet), row);
+      return networkSettings(network, gatewayOf(table, self, subnet), row);
     case 'node':
-      return row.id === self ? none : ofNode(row, network);
+      return row.id === self ? none : nodeSettings(row, network);
     case 'service':
-      if (network.isIngress) return subnet === 0 ? ofPublished(table, network, row, self) : none;
-      return isOn(table, row.virtualIp, subnet) ? ofService(table, network, row) : none;
+      if (network.isIngress)
+        return subnet === 0 ? publishedPortSettings(table, network, row, self) : none;
+      return isOnSubnet(table, row.virtualIp, subnet)
+        ? virtualIpSettings(table, network, row)
+        : none;
     case 'task': {
-      if (!isOn(table, row.address, subnet)) return none;
-      const settings = row.nodeId === self ? ofOwnTask(row, network) : ofTask(table, network, row);
+      if (!isOnSubnet(table, row.address, subnet)) return none;
+      const settings =
+        row.nodeId === self
+          ? localTaskSettings(row, network)
+          : remoteTaskSettings(table, network, row);
       return row.isProxy
         ? { ...settings, elements: [...settings.elements, [`ip proxies ${row.address}`, '']] }
         : settings;
@@ -56,7 +62,7 @@ export function settingsOf(table: Table, key: string, self: string, subnet = 0):
 }
 
 /** Returns the network as if it had only this subnet. `overlay` describes a network's first subnet, and `overlay.more` any others. */
-function ofSubnet(network: NetworkRow, subnet: number): NetworkRow {
+function narrowedToSubnet(network: NetworkRow, subnet: number): NetworkRow {
   const overlay =
     network.overlay.more === undefined ? undefined : subnetsOf(network.overlay)[subnet];
   return overlay === undefined ? network : { ...network, overlay };
@@ -72,16 +78,16 @@ export function subnetWith({ network }: Table, address: string): number {
   });
 }
 
-const isOn = (table: Table, address: string | undefined, subnet: number): boolean =>
+const isOnSubnet = (table: Table, address: string | undefined, subnet: number): boolean =>
   address !== undefined && subnetWith(table, address) === subnet;
 
 /** Returns this node's address on the subnet. On one subnet of the ingress network each node has its own, so that responses return. */
 export function gatewayOf(table: Table, self: string, subnet = 0): string | undefined {
   if (table.network === undefined) return undefined;
-  const { gateway } = ofSubnet(table.network, subnet).overlay;
+  const { gateway } = narrowedToSubnet(table.network, subnet).overlay;
   if (!table.network.isIngress) return gateway;
   const own = table.get('node', self)?.mesh?.address;
-  return own === undefined || isOn(table, own, subnet) ? own : gateway;
+  return own === undefined || isOnSubnet(table, own, subnet) ? own : gateway;
 }
 
 /** Returns the MAC of this node's bridges. It is derived from the gateway's address, because containers cache it. */
@@ -107,7 +113,7 @@ function subnetPairElements(
 }
 
 /** Returns the settings for one subnet of a network. `whole` is the network with all of its subnets. */
-const ofNetwork = (
+const networkSettings = (
   { overlay, isEncrypted, isProxied }: NetworkRow,
   gateway: string | undefined,
   whole: NetworkRow,
@@ -130,7 +136,7 @@ const ofNetwork = (
 });
 
 /** Returns the settings for another node. Responses to clients that connected to it return through it, by their connections' mark. */
-function ofNode(node: NodeRow, network: NetworkRow): RowSettings {
+function nodeSettings(node: NodeRow, network: NetworkRow): RowSettings {
   const { isIngress, isEncrypted, overlay } = network;
   const { mesh } = node;
   const remote = remoteOf(node);
@@ -171,7 +177,11 @@ function dualStackAddresses({ overlay }: NetworkRow, address: string): readonly 
   return ipv6 === undefined ? [address] : [address, ipv6];
 }
 
-const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow): RowSettings => ({
+const remoteTaskSettings = (
+  table: Table,
+  network: NetworkRow,
+  { address, nodeId }: TaskRow,
+): RowSettings => ({
   peers: peer(dualStackAddresses(network, address), table.get('node', nodeId), network.isEncrypted),
   elements: [],
 });
@@ -185,7 +195,10 @@ const ofTask = (table: Table, network: NetworkRow, { address, nodeId }: TaskRow)
  * A standalone container's row has its own ID as the service ID. `docker network connect` gives it a MAC that cannot be chosen, so other
  * nodes do not know it. The `routed` element sends its frames to the gateway, which routes them to the container.
  */
-function ofOwnTask({ id, serviceId, address: own }: TaskRow, network: NetworkRow): RowSettings {
+function localTaskSettings(
+  { id, serviceId, address: own }: TaskRow,
+  network: NetworkRow,
+): RowSettings {
   const elements = dualStackAddresses(network, own).flatMap((address): Entries => {
     const isIpv4 = address === own;
     const toItself = [`${isIpv4 ? 'ip' : 'ip6'} hairpin ${address} . ${address}`, ''] as const;
@@ -212,7 +225,7 @@ function peer(
 }
 
 /** Returns the settings for a service's virtual IP. It resolves to the gateway's MAC, where packets are translated to a task's address. */
-function ofService(table: Table, network: NetworkRow, service: ServiceRow): RowSettings {
+function virtualIpSettings(table: Table, network: NetworkRow, service: ServiceRow): RowSettings {
   const { virtualIp } = service;
   if (virtualIp === undefined) return none;
   const { overlay } = network;
@@ -236,7 +249,7 @@ function ofService(table: Table, network: NetworkRow, service: ServiceRow): RowS
 }
 
 /** Returns the settings for a service on the ingress network, which lead its published ports to its tasks. */
-function ofPublished(
+function publishedPortSettings(
   table: Table,
   network: NetworkRow,
   service: ServiceRow,

@@ -51,7 +51,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       throw new EngineError(`volume plugin ${driver}: ${cause}`, false);
     }
   };
-  const stages = (csi: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
+  const supportsStaging = (csi: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
     isCapable(csi, ['Node', 'NodeGetCapabilities'], stagesVolumes, scope);
   const mount = (volume: NodeVolume, scope: AbortSignal): Promise<string> =>
     call(volume, scope, async (csi, plugin) => {
@@ -61,7 +61,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       mounted.write([...others, { id, volumeId, driver }]);
       const volumeCapability = capabilityOf(volume.accessMode);
       const shared = { volumeId, volumeCapability, volumeContext, publishContext, secrets };
-      const stagingTargetPath = (await stages(csi, scope)) ? join(places.staged, id) : '';
+      const stagingTargetPath = (await supportsStaging(csi, scope)) ? join(places.staged, id) : '';
       if (stagingTargetPath !== '')
         await csi.call('Node', 'NodeStageVolume', { ...shared, stagingTargetPath }, scope);
       const targetPath = join(places.published, id);
@@ -77,7 +77,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       // after an outage of the node, a task that was given up may still run
       if (await isMounted(engine, path, scope)) throw new Error('a container still uses it');
       await csi.call('Node', 'NodeUnpublishVolume', { volumeId, targetPath }, scope);
-      if (await stages(csi, scope)) {
+      if (await supportsStaging(csi, scope)) {
         const stagingTargetPath = join(places.staged, id);
         await csi.call('Node', 'NodeUnstageVolume', { volumeId, stagingTargetPath }, scope);
       }
@@ -101,11 +101,11 @@ export function nodeVolumes(
     plugins: pluginInfos(engine, report, dirs),
     mount(volume, task) {
       // A mount that has begun runs to its end even if its task is aborted, so that no later call for the volume overtakes it.
-      const place = calls.run(volume.id, async () => {
+      const mountPath = calls.run(volume.id, async () => {
         if (task.aborted) throw abortedError();
         return mount(volume, timeoutSignal(limits.volumeMountMs));
       });
-      return within(task, place, abortedError);
+      return within(task, mountPath, abortedError);
     },
     async unmountAll(scope) {
       const failed: Record<string, string> = {};
@@ -145,8 +145,8 @@ async function isMounted(
 /** Translates a path in the plugin's root file system to a host path, through the propagated mount if that contains it. */
 function hostPathOf({ Id, Config }: ManagedPlugin, path: string, root: string): string {
   const { PropagatedMount: shared = '' } = Config;
-  const own = join(root, 'plugins', Id);
+  const pluginDir = join(root, 'plugins', Id);
   return shared !== '' && path.startsWith(shared)
-    ? join(own, 'propagated-mount', relative(shared, path))
-    : join(own, 'rootfs', path);
+    ? join(pluginDir, 'propagated-mount', relative(shared, path))
+    : join(pluginDir, 'rootfs', path);
 }

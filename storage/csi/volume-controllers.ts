@@ -59,7 +59,7 @@ const create: Step = async (plugin, { volume: { spec }, secrets }, scope) => {
   };
 };
 
-const placesOf = (places: readonly Topology[] = []) =>
+const csiTopologiesOf = (places: readonly Topology[] = []) =>
   places.map(({ Segments = {} }) => ({ segments: Segments }));
 
 function createRequest(spec: VolumeSpec): object {
@@ -73,8 +73,8 @@ function createRequest(spec: VolumeSpec): object {
     }),
     ...(needs && {
       accessibilityRequirements: {
-        requisite: placesOf(needs.Requisite),
-        preferred: placesOf(needs.Preferred),
+        requisite: csiTopologiesOf(needs.Requisite),
+        preferred: csiTopologiesOf(needs.Preferred),
       },
     }),
   };

@@ -170,12 +170,12 @@ export class ImageCleanup {
     for (const image of images.toSorted((a, b) => a.Created - b.Created)) {
       const { Id: id, Created } = image;
       // natswarm may remove only the tags that it has created, or its own untagged image by ID. A user's tag keeps the image alive.
-      const own = ownReferences(records, image);
-      if (own.length === 0 || (await isUsed(image))) continue;
-      const hasUserTag = tagsOf(image).some((tag) => !own.includes(tag));
+      const removableNames = ownReferences(records, image);
+      if (removableNames.length === 0 || (await isUsed(image))) continue;
+      const hasUserTag = tagsOf(image).some((tag) => !removableNames.includes(tag));
       const freed = hasUserTag ? 0 : await simulateRemoval(records, remaining, image, isUsed);
-      for (const name of own) {
-        const bytes = name === own.at(-1) ? freed : 0;
+      for (const name of removableNames) {
+        const bytes = name === removableNames.at(-1) ? freed : 0;
         found.push({ name, id, bytes, createdAt: Created * 1_000 });
       }
     }
@@ -190,15 +190,17 @@ export class ImageCleanup {
     // `noprune` keeps the engine from deleting untagged parents, which may be the user's. `#removeSteps` removes natswarm's own.
     await removeImage(this.#engine, name, { noprune: 1 });
     // a reference by digest may be left
-    const rest = await inspectImage(this.#engine, image.Id);
-    const isLeftOver = rest !== undefined && tagsOf(rest).length === 0;
+    const afterUntagging = await inspectImage(this.#engine, image.Id);
+    const isLeftOver = afterUntagging !== undefined && tagsOf(afterUntagging).length === 0;
     if (isLeftOver && name !== image.Id)
       await removeImage(this.#engine, image.Id, { noprune: 1 }).catch(ignoreRefusal);
-    const left = isLeftOver ? await inspectImage(this.#engine, image.Id) : rest;
+    const survivor = isLeftOver ? await inspectImage(this.#engine, image.Id) : afterUntagging;
     this.#report('image_removed', { image: image.Id, names: name === image.Id ? [] : [name] });
-    if (left === undefined) return this.#removeSteps(image, keep);
+    if (survivor === undefined) return this.#removeSteps(image, keep);
     this.#records.write(
-      this.#records.read().flatMap((one) => (one.id === image.Id ? currentRecord(one, left) : one)),
+      this.#records
+        .read()
+        .flatMap((one) => (one.id === image.Id ? currentRecord(one, survivor) : one)),
     );
   }
 

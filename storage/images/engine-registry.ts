@@ -63,9 +63,9 @@ async function respond(
     res.end();
     return;
   }
-  const [, of, kind, digest = ''] =
+  const [, requestedName, kind, digest = ''] =
     /^\/v2\/([^/]+)\/(manifests|blobs)\/(sha256:[0-9a-f]{64})$/.exec(req.url ?? '') ?? [];
-  if (of !== name) return refuse(res, 404);
+  if (requestedName !== name) return refuse(res, 404);
   const manifest = await content.manifest(digest);
   if (manifest !== undefined) return sendManifest(manifest, req, res);
   const blob = kind === 'blobs' ? await content.layer(digest) : undefined;

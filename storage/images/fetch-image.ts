@@ -74,7 +74,7 @@ export class ImageFetch implements SharedImage {
       await this.#storeManifest(root);
       this.#root = root;
       const pulled = await this.#pull(root.digest);
-      await this.#complete(pulled, root).catch((error: unknown) =>
+      await this.#loadSkippedLayers(pulled, root).catch((error: unknown) =>
         this.#ports.report('image_incomplete', { error }, 'warn'),
       );
       return { pulled, packed: this.#packed(root) };
@@ -90,7 +90,7 @@ export class ImageFetch implements SharedImage {
    * Loads the layers that the pull skipped. The containerd store skips layers that it has unpacked from another compression, and can then
    * run the image, but not export it.
    */
-  async #complete(pulled: string, root: Manifest): Promise<void> {
+  async #loadSkippedLayers(pulled: string, root: Manifest): Promise<void> {
     const { engine } = this.#ports;
     const image = await inspectImage(engine, pulled);
     // `variantsOf` lists the platforms whose content the engine has. If there is one, nothing was skipped.

@@ -171,10 +171,10 @@ class Sender {
     const headers = { 'docker-content-digest': digest, 'content-type': 'application/octet-stream' };
     if (req.method === 'HEAD') {
       // If pieces are as large as chunks, both headers would be the same, and together too long for a layer of many GB.
-      const isFine = blob.pieceBytes < limits.imageChunkBytes;
+      const hasSmallerPieces = blob.pieceBytes < limits.imageChunkBytes;
       const pieces = {
         [chunksHeader]: blob.chunks,
-        ...(isFine && { [piecesHeader]: blob.pieces }),
+        ...(hasSmallerPieces && { [piecesHeader]: blob.pieces }),
       };
       res.writeHead(200, { ...headers, 'content-length': size, ...pieces });
       res.end();

@@ -91,7 +91,7 @@ export class ImagePeers {
     for (const source of await sources()) {
       const known = this.#candidates.get(source.nodeId);
       if (this.#banned.has(source.nodeId)) continue;
-      if (known !== undefined && isSame(known.peer.source, source)) {
+      if (known !== undefined && isSameOffer(known.peer.source, source)) {
         known.peer.source = source;
         continue;
       }
@@ -120,8 +120,8 @@ export class ImagePeers {
   /** The names of the nodes that are sending, or of the first source if none is. */
   get names(): readonly string[] {
     const all = [...this.#candidates.values()];
-    const busy = all.filter(({ running }) => running > 0);
-    return (busy.length > 0 ? busy : all.slice(0, 1)).map(({ peer }) => peer.source.name);
+    const sending = all.filter(({ running }) => running > 0);
+    return (sending.length > 0 ? sending : all.slice(0, 1)).map(({ peer }) => peer.source.name);
   }
 
   /**
@@ -174,8 +174,8 @@ export class ImagePeers {
     scope: AbortSignal,
   ): Promise<void> {
     let { left } = blob;
-    let movedAt = systemClock.now();
-    const lane = async (): Promise<void> => {
+    let progressAt = systemClock.now();
+    const fetchLoop = async (): Promise<void> => {
       while (!blob.isWhole && !scope.aborted) {
         const next = this.#next(blob, only, scope);
         if (next !== undefined) {
@@ -183,17 +183,17 @@ export class ImagePeers {
           continue;
         }
         const now = systemClock.now();
-        if (blob.left !== left) movedAt = now;
+        if (blob.left !== left) progressAt = now;
         ({ left } = blob);
-        const isLeft = this.#usable(only).length > 0;
+        const hasUsableNode = this.#usable(only).length > 0;
         // The one chosen node has failed. Return with the blob incomplete, so that `fetch` starts over with another node.
-        if (!isLeft && only !== undefined) return;
+        if (!hasUsableNode && only !== undefined) return;
         // Even if all candidates have failed, wait until the transfer counts as stalled: a node that restarts is offered again.
-        if (this.#candidates.size === 0 || now - movedAt > stalledMs) throw this.#failure();
+        if (this.#candidates.size === 0 || now - progressAt > stalledMs) throw this.#failure();
         await pause(systemClock, idleMs, scope);
       }
     };
-    await Promise.all(Array.from({ length: limits.imageFetchesMax }, lane));
+    await Promise.all(Array.from({ length: limits.imageFetchesMax }, fetchLoop));
     if (scope.aborted) throw this.#failure();
   }
 
@@ -234,8 +234,11 @@ export class ImagePeers {
     if (!own.includes(pieceStates.missing)) return undefined;
     const now = systemClock.now();
     const candidates = this.#usable(only);
-    const share = Math.floor(limits.imageFetchesMax / candidates.length);
-    const runningMax = Math.min(requestsPerNode.most, Math.max(requestsPerNode.least, share));
+    const requestsEach = Math.floor(limits.imageFetchesMax / candidates.length);
+    const runningMax = Math.min(
+      requestsPerNode.most,
+      Math.max(requestsPerNode.least, requestsEach),
+    );
     const holders = candidates.map(
       (candidate): Sender => ({
         candidate,
@@ -315,5 +318,5 @@ export class ImagePeers {
 /** After this many consecutive failures, a node is skipped until the leader lists it with another offer. */
 const failuresMax = 10;
 
-const isSame = (known: ImageSource, now: ImageSource): boolean =>
+const isSameOffer = (known: ImageSource, now: ImageSource): boolean =>
   known.ticket === now.ticket && known.port === now.port && known.addr === now.addr;

@@ -32,8 +32,8 @@ export async function runImageJob(
   scope: AbortSignal,
 ): Promise<JobResult> {
   const work = job.do === 'save-image' ? save : load;
-  await withPrograms(scope, (own) =>
-    work(engine, new Repository(job.settings, job.repository), job.image, own),
+  await withPrograms(scope, (childScope) =>
+    work(engine, new Repository(job.settings, job.repository), job.image, childScope),
   ).catch((error: unknown) => {
     throw volumeRefusal(errorText(error));
   });

@@ -17,8 +17,8 @@ export function readSnapshot(
   id: string,
   scope: AbortSignal,
 ): Promise<Buffer> {
-  return withPrograms(scope, async (own) => {
-    const restic = repository.dump(id, own);
+  return withPrograms(scope, async (childScope) => {
+    const restic = repository.dump(id, childScope);
     restic.stdin.end();
     return (await Promise.all([buffer(restic.stdout), restic.done]))[0];
   });
@@ -85,8 +85,8 @@ export const readImages: RecoveryStore['readImages'] = async (access, images, sc
   for (const { name, key } of images) {
     const id = imageSnapshotIn(snapshots, key);
     if (id === undefined) throw new Error(`the repository does not have ${name}`);
-    await withPrograms(scope, (own) => {
-      const restic = repository.dump(id, own);
+    await withPrograms(scope, (childScope) => {
+      const restic = repository.dump(id, childScope);
       return Promise.all([finished(restic.stdout.resume()), restic.done]);
     }).catch((error: unknown) => {
       throw new Error(`${name} cannot be read: ${errorText(error)}`);

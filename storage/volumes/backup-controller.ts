@@ -79,11 +79,11 @@ export class BackupController implements Controller {
       stageFailure: stageFailures.get(task.serviceId),
     };
     const prepare = async (): Promise<void> => {
-      await mapConcurrently(volumes, scope, async (volume, own) => {
+      await mapConcurrently(volumes, scope, async (volume, childScope) => {
         const terms = termsFor(task, volume.name);
-        const backup = await VolumeBackup.open(engine, { ...common, ...volume, terms }, own);
+        const backup = await VolumeBackup.open(engine, { ...common, ...volume, terms }, childScope);
         this.#backups.push(backup);
-        await backup.prepare(own);
+        await backup.prepare(childScope);
       });
       if (copiesFiles(method)) await this.#rehearse(scope);
     };
@@ -103,15 +103,17 @@ export class BackupController implements Controller {
     assert(this.#backups.length > 0, 'the backup was not started');
     try {
       // nothing expires before all volumes have their snapshot of this run
-      const retentions = await mapConcurrently(this.#backups, scope, (backup, own) =>
-        backup.commit(own),
+      const retentions = await mapConcurrently(this.#backups, scope, (backup, childScope) =>
+        backup.commit(childScope),
       );
       this.#context.stageFailures.delete(this.#context.task.serviceId);
       // If the backup has left out a disk, the run fails before the retention applies, because only older snapshots may have its files.
       const omissions = await mapConcurrently(this.#backups, scope, (backup) =>
         backup.checkOmissions(),
       );
-      const warnings = await mapConcurrently(retentions, scope, (retain, own) => retain(own));
+      const warnings = await mapConcurrently(retentions, scope, (retain, childScope) =>
+        retain(childScope),
+      );
       const warning = [...new Set([...warnings.flat(), ...omissions])].filter(Boolean).join('; ');
       return { container: noContainer, ...(warning && { warning }) };
     } catch (error) {
@@ -127,8 +129,8 @@ export class BackupController implements Controller {
    * next node would mistake a leftover lock for a live one.
    */
   async shutdown(scope: AbortSignal): Promise<undefined> {
-    const unlock = (own: AbortSignal) =>
-      Promise.allSettled(this.#backups.map((one) => one.unlock(own)));
+    const unlock = (childScope: AbortSignal) =>
+      Promise.allSettled(this.#backups.map((one) => one.unlock(childScope)));
     await this.#removeScratch();
     await withPrograms(scope, unlock, { ms: unlockLimitMs });
   }
@@ -163,17 +165,17 @@ export class BackupController implements Controller {
 
   /** Copies the changes while the volumes' containers still run. That leaves little for the downtime, and shows how long it would last. */
   async #rehearse(scope: AbortSignal): Promise<void> {
-    const limit = this.#limit('would need');
+    const limit = this.#downtimeLimit('would need');
     const since = performance.now();
     await this.#take(scope, false);
     // The first round had to copy all changes since the first pass began, so it may be slow. If it took more than half of the downtime
     // limit, a second round must stay within the limit. Otherwise the backup fails now, before it causes any downtime.
     if (limit.ms !== undefined && performance.now() - since > limit.ms / 2)
-      await withPrograms(scope, (own) => this.#take(own, false), limit);
+      await withPrograms(scope, (childScope) => this.#take(childScope, false), limit);
   }
 
   /** Returns the downtime limit. Exceeding it is a final error, because a retry would only repeat the downtime. */
-  #limit(verb: string): Limit {
+  #downtimeLimit(verb: string): Limit {
     const { method, maxDowntimeMs = 0 } = this.#plan;
     const what = method === 'pause' ? 'a freeze of more than' : 'more than the maximum downtime of';
     const why = new FinalError(
@@ -184,7 +186,9 @@ export class BackupController implements Controller {
 
   /** Copies each volume's latest changes. `isQuiesced` says whether its containers are frozen or stopped; if not, this is a rehearsal. */
   async #take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
-    await mapConcurrently(this.#backups, scope, (backup, own) => backup.take(own, isQuiesced));
+    await mapConcurrently(this.#backups, scope, (backup, childScope) =>
+      backup.take(childScope, isQuiesced),
+    );
   }
 
   /** Captures the data by the plan's method. `live` has nothing to do here, because `prepare` has already read the files. */
@@ -193,13 +197,17 @@ export class BackupController implements Controller {
     const { method, volumes } = this.#plan;
     const [first] = this.#backups;
     assert(first !== undefined, 'the backup was not prepared');
-    const [names, limit] = [volumes.map(({ name }) => name), this.#limit('needs')];
+    const [names, limit] = [volumes.map(({ name }) => name), this.#downtimeLimit('needs')];
     if (method === 'pause')
-      await freezer.during(names, limit, scope, (own) => this.#take(own, true));
-    else if (method === 'stop') await withPrograms(scope, (own) => this.#takeStopped(own), limit);
+      await freezer.during(names, limit, scope, (childScope) => this.#take(childScope, true));
+    else if (method === 'stop')
+      await withPrograms(scope, (childScope) => this.#takeStopped(childScope), limit);
     else if (method !== 'live')
-      await withPrograms(scope, async (own) =>
-        first.saveDump(await launchDump(engine, this.#plan, task.serviceId, own), own),
+      await withPrograms(scope, async (childScope) =>
+        first.saveDump(
+          await launchDump(engine, this.#plan, task.serviceId, childScope),
+          childScope,
+        ),
       );
   }
 
@@ -224,7 +232,7 @@ function mapConcurrently<T, Result>(
   work: (item: T, scope: AbortSignal) => Promise<Result>,
 ): Promise<readonly Result[]> {
   const turns = new Queue(volumesAtOnce);
-  return withPrograms(scope, (own) =>
-    Promise.all(items.map((item) => turns.run(() => work(item, own), own))),
+  return withPrograms(scope, (childScope) =>
+    Promise.all(items.map((item) => turns.run(() => work(item, childScope), childScope))),
   );
 }

@@ -138,16 +138,16 @@ export class DirectoryCapture implements Capture {
   }
 
   async prepare(scope: AbortSignal): Promise<void> {
-    await this.#staging(scope, (stage) => stage.begin(scope));
+    await this.#tryOnStage(scope, (stage) => stage.begin(scope));
     const first = (this.#first = await firstPass(this.#source, scope));
     if (first !== undefined)
-      await this.#staging(scope, (stage) =>
+      await this.#tryOnStage(scope, (stage) =>
         stage.createPlaceholders(this.#source.repository, first.id, scope),
       );
   }
 
   async take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
-    if (!isQuiesced) await this.#staging(scope, (stage) => stage.rehearse(scope));
+    if (!isQuiesced) await this.#tryOnStage(scope, (stage) => stage.rehearse(scope));
     if (this.#stage === undefined) await this.#takeDirectly(scope, isQuiesced);
     else if (isQuiesced) await orStageError(this.#takeChanges(this.#stage, scope), scope);
   }
@@ -209,7 +209,7 @@ export class DirectoryCapture implements Capture {
   }
 
   /** Runs a step on the stage. A failure only gives the stage up, so that a node without enough free space can still make backups. */
-  async #staging(scope: AbortSignal, work: (stage: Stage) => Promise<void>): Promise<void> {
+  async #tryOnStage(scope: AbortSignal, work: (stage: Stage) => Promise<void>): Promise<void> {
     const stage = this.#stage;
     if (stage === undefined) return;
     await work(stage).catch(async (error: unknown) => {

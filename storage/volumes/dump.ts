@@ -45,15 +45,15 @@ export async function launchDump(
   const container = await containerFor(engine, plan);
   const variables = await variablesOf(engine, container, scope);
   // The engine cannot stop an exec. So the dump's processes are marked with an environment variable, by which `endScript` finds them.
-  const ofJob = `NATSWARM_DUMP=${jobId}-`;
-  const mark = ofJob + randomUUID();
+  const jobMarkPrefix = `NATSWARM_DUMP=${jobId}-`;
+  const mark = jobMarkPrefix + randomUUID();
   // Failures are ignored: in a container without `sh` or `grep`, the dump keeps running.
-  const end = (marked: string): Promise<unknown> =>
+  const killMarked = (marked: string): Promise<unknown> =>
     execIn(engine, container, ['sh', '-c', endScript, marked], {
       scope: timeoutSignal(endTimeoutMs),
     }).catch(() => undefined);
   // End any earlier dump of this job, which a killed daemon may have left running.
-  await end(ofJob);
+  await killMarked(jobMarkPrefix);
   const start = (command: readonly string[], tolerated?: number): Dump => {
     const stdout = new PassThrough().on('error', () => undefined);
     const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
@@ -69,7 +69,7 @@ export async function launchDump(
           throw new Error(`the dump command failed: ${errorText(error)}`);
         },
       );
-    done.catch(() => end(mark));
+    done.catch(() => killMarked(mark));
     return { stdout, done };
   };
   const [program, flag, script = ''] = plan.command;

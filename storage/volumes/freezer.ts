@@ -48,12 +48,12 @@ export class Freezer {
       const writers = await this.#writersOf(volumes);
       const ids = writers.flatMap(({ Id, State }) => (State === 'running' ? Id : []));
       this.#frozen.write(ids.map((id) => ({ id })));
-      const child = startWatchdog(this.#engine, limitMs, ids);
-      const frozenWork = async (own: AbortSignal): Promise<T> => {
+      const watchdog = startWatchdog(this.#engine, limitMs, ids);
+      const frozenWork = async (workScope: AbortSignal): Promise<T> => {
         // The watchdog writes to its stdout once all containers are paused.
-        await within(own, Promise.race([once(child.stdout, 'data'), child.ended]));
+        await within(workScope, Promise.race([once(watchdog.stdout, 'data'), watchdog.ended]));
         const since = Date.now();
-        const result = await work(own);
+        const result = await work(workScope);
         await this.#requireFrozenThroughout(volumes, ids, since);
         return result;
       };
@@ -61,8 +61,8 @@ export class Freezer {
         withPrograms(scope, frozenWork, { ms: limitMs || undefined, why }),
       ]);
       // Closing its stdin tells the watchdog to unpause the containers. If a signal has killed it, they are unpaused from here.
-      child.stdin.end();
-      const exit = await child.ended;
+      watchdog.stdin.end();
+      const exit = await watchdog.ended;
       if (exit.signal === null) this.#frozen.write([]);
       else await this.thaw();
       if (exit.code === exitCodes.expired) throw why;

@@ -28,19 +28,20 @@ export async function checkInnerMounts(
   const points = await mountsBelow(dir);
   const unlisted = points.filter((point) => !isListed(point));
   const isIgnored = (path: string): boolean => isListed(path) || points.includes(path);
-  const disks: string[] = [];
+  const omittedDisks: string[] = [];
   for (const point of listedInside === undefined ? [] : unlisted) {
     // Network storage is never read, because it may hang.
     if (!(await isOnLocalType(point)) || isZfsSnapshot(point)) continue;
     const isEmpty = await holdsNothing(point, isIgnored).catch(() => false);
-    if (!isEmpty) disks.push(volumeDisplayName(name) + point.slice(dir.length));
+    if (!isEmpty) omittedDisks.push(volumeDisplayName(name) + point.slice(dir.length));
   }
   // A job can back up several directories, all of which show its message.
   const snapshot = `the snapshot of ${volumeDisplayName(name)}`;
-  const [disk] = disks;
+  const [disk] = omittedDisks;
   if (disk === undefined)
     return unlisted[0] && `${snapshot} omits ${unlisted[0]}, which is another file system`;
-  const others = disks.length > 1 ? `. The same applies to ${disks.slice(1).join(', ')}` : '';
+  const others =
+    omittedDisks.length > 1 ? `. The same applies to ${omittedDisks.slice(1).join(', ')}` : '';
   throw new FinalError(
     `${snapshot} was saved, but it omits ${disk}, which is another local file system with files. Add "${disk}" to the service's label ${directoriesLabel} to track it, or "${disk}=none" to exclude it. Beside a manual backup job, a tracked disk needs its own "natswarm volume backup"${others}`,
   );

@@ -15,7 +15,7 @@ import { launch, type Launched } from './programs.ts';
  * snapshot's tags.
  */
 
-const path = v.pipe(
+const pathSchema = v.pipe(
   v.string(),
   v.check((text) => !text.split('/').includes('..')),
 );
@@ -23,7 +23,12 @@ const path = v.pipe(
  * The archive's directory `from` belongs at the volume's directory `into`; '' is the root. `top` is the volume's directory that has all of
  * the archive's files. `owners` has the `uid:gid:mode` of each directory down to `top`, because the archive may lack them.
  */
-const layoutSchema = v.object({ from: path, into: path, top: path, owners: v.array(v.string()) });
+const layoutSchema = v.object({
+  from: pathSchema,
+  into: pathSchema,
+  top: pathSchema,
+  owners: v.array(v.string()),
+});
 export type Layout = v.InferOutput<typeof layoutSchema>;
 
 /** Returns a directory's owner and permissions as `uid:gid:mode`. */

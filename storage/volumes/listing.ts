@@ -72,10 +72,10 @@ export async function totalsOf(list: string): Promise<Totals> {
   let largestFile: Entry | undefined;
   for await (const entry of entriesIn(list)) {
     count += 1;
-    const own = Number(entry.detail) * 1_024;
-    bytes += own;
+    const diskBytes = Number(entry.detail) * 1_024;
+    bytes += diskBytes;
     if (!entry.isFile) continue;
-    fileBytes += own;
+    fileBytes += diskBytes;
     if (entry.size > (largestFile?.size ?? 0)) largestFile = entry;
   }
   return { count, bytes, fileBytes, largestFile };

@@ -67,7 +67,7 @@ type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
  * The spare suffix and transfer ID for a transfer that an earlier version began. Such a transfer names no spare, and has no step for the
  * exchange of a move. The node then uses a spare of its own, and erases it at the end, as the leader expects.
  */
-const unnamed = 'incoming';
+const legacyTransferId = 'incoming';
 
 /** Measures, moves, imports, restores and erases this node's local volumes and tracked directories, at the leader's request. */
 export class LocalVolumes implements VolumeStorage {
@@ -82,9 +82,9 @@ export class LocalVolumes implements VolumeStorage {
   readonly #observer: VolumeObserver;
   readonly #imports = new Map<string, ByteStream>();
   /** Targets of moves that no restart of this machine has interrupted. */
-  readonly #intact = new Set<string>();
+  readonly #intactSpares = new Set<string>();
   readonly #forever = new AbortController().signal;
-  #root: { readonly dirs: EngineDirs; readonly until: number } | undefined;
+  #cachedDirs: { readonly dirs: EngineDirs; readonly until: number } | undefined;
   #usage: Promise<DiskUsage> | undefined;
 
   constructor(engine: EngineClient, peers: PeerPorts) {
@@ -111,12 +111,12 @@ export class LocalVolumes implements VolumeStorage {
 
   /** Resolves with the space on the engine's disks. Its directories are cached for ten minutes, because querying them is expensive. */
   async space(): Promise<EngineDisks> {
-    if (this.#root === undefined || performance.now() > this.#root.until)
-      this.#root = {
+    if (this.#cachedDirs === undefined || performance.now() > this.#cachedDirs.until)
+      this.#cachedDirs = {
         dirs: await engineDirs(this.#engine, this.#forever),
         until: performance.now() + 600_000,
       };
-    return disksAt(this.#root.dirs);
+    return disksAt(this.#cachedDirs.dirs);
   }
 
   usage(): Promise<DiskUsage> {
@@ -198,7 +198,7 @@ export class LocalVolumes implements VolumeStorage {
     const { scope } = run;
     const to: Destination = job.target
       ? { spare: name, ...job.target }
-      : { spare: spareName(name, unnamed), volume: name, transferId: unnamed };
+      : { spare: spareName(name, legacyTransferId), volume: name, transferId: legacyTransferId };
     await this.#spares.recover();
     this.sender.withdraw(name);
     this.#sizes.forget(name);
@@ -212,7 +212,7 @@ export class LocalVolumes implements VolumeStorage {
       case 'pull':
         return this.#pull(to, job, run);
       case 'import':
-        return this.#stage(to, scope, async ({ Mountpoint }) => {
+        return this.#fillSpare(to, scope, async ({ Mountpoint }) => {
           // an archive need not have an entry for its root
           if (presentDir) await setOwner(Mountpoint, await ownerOf(presentDir));
           await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
@@ -220,7 +220,7 @@ export class LocalVolumes implements VolumeStorage {
         });
       case 'restore': {
         const given = { ...run, job, volume: to.volume, presentDir };
-        return this.#stage(to, scope, (spare) =>
+        return this.#fillSpare(to, scope, (spare) =>
           withAttributeRetry(async (hasProtectedAttributes) => {
             if (hasProtectedAttributes) await this.#spares.renew(to.spare, to.volume, scope);
             return restoreSnapshot({ ...given, spare, hasProtectedAttributes });
@@ -235,7 +235,7 @@ export class LocalVolumes implements VolumeStorage {
       case 'remove':
         await eraseVolume(this.#engine, name, scope, job);
         await eraseVolume(this.#engine, to.spare, scope);
-        for (const one of [name, to.spare]) this.#intact.delete(one);
+        for (const one of [name, to.spare]) this.#intactSpares.delete(one);
         return {};
     }
   }
@@ -278,30 +278,30 @@ export class LocalVolumes implements VolumeStorage {
     if (target) await writeNote(target, 'transfer', undefined);
     await eraseVolume(engine, to.spare, scope);
     await this.#spares.create(to.spare, to.volume, job.labels);
-    if (job.isMove) this.#intact.add(to.spare);
+    if (job.isMove) this.#intactSpares.add(to.spare);
     return { isEmpty };
   }
 
   /** Copies the volume from the source node into the spare, in one rsync pass. */
   async #pull(to: Destination, job: JobOf<'pull'>, run: JobRun): Promise<JobResult> {
-    const isUnnamed = to.transferId === unnamed;
+    const isLegacyTransfer = to.transferId === legacyTransferId;
     // an earlier version of this node may have begun the move
-    const spare = await (isUnnamed
+    const spare = await (isLegacyTransfer
       ? this.#spares.create(to.spare, to.volume, {})
       : this.#spares.get(to.spare, to.volume));
     await untilUnused(this.#engine, to.spare, 0, run.scope);
     // After a restart, a power failure may have damaged the files of earlier passes, so rsync must compare their contents.
-    const isSuspect = !this.#intact.has(to.spare);
+    const isSuspect = !this.#intactSpares.has(to.spare);
     const pull = { ...job, ...run, volume: to.volume, dir: spare.Mountpoint, isSuspect };
     const dataId = await pullVolume(this.#peers, pull);
     if (!job.isFinal) return {};
-    this.#intact.delete(to.spare);
+    this.#intactSpares.delete(to.spare);
     await writeNote(spare, 'id', dataId);
-    return isUnnamed ? this.#activate(to, run.scope) : {};
+    return isLegacyTransfer ? this.#activate(to, run.scope) : {};
   }
 
   /** Empties the spare, lets `fill` write an import or a restore into it, and flushes it to the disk. */
-  async #stage(
+  async #fillSpare(
     to: Destination,
     scope: AbortSignal,
     fill: (spare: EngineVolume) => Promise<JobResult>,
@@ -312,7 +312,7 @@ export class LocalVolumes implements VolumeStorage {
       await flushDisk(spare.Mountpoint, scope);
       return result;
     } catch (error) {
-      if (to.transferId === unnamed && !scope.aborted)
+      if (to.transferId === legacyTransferId && !scope.aborted)
         await eraseVolume(this.#engine, to.spare, scope);
       throw volumeRefusal(errorText(error));
     } finally {
@@ -324,7 +324,7 @@ export class LocalVolumes implements VolumeStorage {
   async #activate(to: Destination, scope: AbortSignal): Promise<JobResult> {
     const result = await this.#spares.exchange(to.spare, to.volume, to.transferId, scope);
     for (const name of [to.volume, to.spare]) this.#sizes.forget(name);
-    if (to.transferId === unnamed) await eraseVolume(this.#engine, to.spare, scope);
+    if (to.transferId === legacyTransferId) await eraseVolume(this.#engine, to.spare, scope);
     return result;
   }
 }

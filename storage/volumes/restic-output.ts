@@ -59,7 +59,7 @@ export async function summaryOf(
   onProgress: () => void,
 ): Promise<Summary | undefined> {
   let summary: Summary | undefined;
-  let amount = '';
+  let lastCounters = '';
   for await (const line of createInterface({ input: stdout })) {
     const id = /"snapshot_id":"(\w+)"/.exec(line)?.[1];
     const count = (kind: string): number => Number(line.match(`"files_${kind}":(\\d+)`)?.[1]);
@@ -72,9 +72,10 @@ export async function summaryOf(
       summary = { id, files };
     }
     // restic repeats its status even while it is stalled, so only changed counters count as progress.
-    const next = line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? amount;
-    if (next !== amount) onProgress();
-    amount = next;
+    const counters =
+      line.match(/"(total_files|files_done|bytes_done)":\d+/g)?.join() ?? lastCounters;
+    if (counters !== lastCounters) onProgress();
+    lastCounters = counters;
   }
   return summary;
 }

@@ -48,15 +48,15 @@ import {
 } from './sandbox.ts';
 
 /** All snapshots have the same hostname, whichever node has made them. */
-const host = '--host=natswarm';
-const silent = 'the backup repository does not respond';
+const hostFlag = '--host=natswarm';
+const noResponseText = 'the backup repository does not respond';
 /** The timeout for opening, creating and unlocking a repository, in case its server does not respond at all. */
-const listLimit = { ms: 120_000, why: silent } as const;
-const commitLimit = { ms: 600_000, why: silent } as const;
+const listLimit = { ms: 120_000, why: noResponseText } as const;
+const commitLimit = { ms: 600_000, why: noResponseText } as const;
 /** restic's exit code for a snapshot without the files that it could not read. */
-const unreadable = 3;
+const unreadableExitCode = 3;
 /** The sandbox for commands that touch no volume. */
-const maintaining: Sandbox = { capabilities: touchingFiles };
+const maintenanceSandbox: Sandbox = { capabilities: touchingFiles };
 const locksReadMax = 16;
 /** The time that another backup gets to finish creating the bucket, ms. */
 const bucketCreationMs = 2_000;
@@ -95,7 +95,7 @@ export class Repository {
   /** The environments to try, the current one first. The others open a repository that has an earlier password or name. */
   readonly #readings: ResticSettings['readings'];
   /** The PEM certificates of a private CA, or ''. */
-  readonly #roots: string;
+  readonly #caCertificates: string;
   readonly #remote: RemoteRestic | undefined;
   #env: Labels;
   /** restic's cache directory. Without one, restic requests each directory of a snapshot from the repository. */
@@ -106,7 +106,7 @@ export class Repository {
     this.#remote = remote;
     const { readings, roots } = resticSettings(settings, volume);
     this.#readings = readings;
-    this.#roots = roots;
+    this.#caCertificates = roots;
     this.#env = readings[0];
   }
 
@@ -181,7 +181,7 @@ export class Repository {
 
   async #snapshots(scope: AbortSignal, giveUpOn?: RegExp): Promise<readonly StoredSnapshot[]> {
     const listed = JSON.parse(
-      await this.#run(['snapshots', '--no-lock', '--json', host], scope, { giveUpOn }),
+      await this.#run(['snapshots', '--no-lock', '--json', hostFlag], scope, { giveUpOn }),
     ) as ListedSnapshot[] | null;
     return (listed ?? []).map(({ id, time, tags = [], summary }) => ({
       id,
@@ -201,7 +201,7 @@ export class Repository {
         if (await isHeldHere(lock)) return;
       }
       if (ids.length > 0)
-        await this.#run(['unlock'], own, { sandbox: { ...maintaining, isAlone: true } });
+        await this.#run(['unlock'], own, { sandbox: { ...maintenanceSandbox, isAlone: true } });
     };
     await withPrograms(scope, clear, listLimit);
   }
@@ -225,27 +225,31 @@ export class Repository {
       scope,
       async (own, extend) => {
         const isDir = typeof source === 'string';
-        const what = isDir
+        const sourceArgs = isDir
           ? [
               parent ? `--parent=${parent}` : '--force',
               ...(trustsTimes ? ['--ignore-inode'] : []),
               '.',
             ]
           : ['--stdin', '--stdin-filename=dump'];
-        const restic = this.#launch(['backup', '--json', host, `--tag=${tags.join()}`, ...what], {
-          scope: own,
-          giveUpOn: unwritable,
-          sandbox: {
-            capabilities: touchingFiles,
-            copiesAttributes: isDir,
-            ...this.#root('rw', isDir ? 'ro' : undefined),
+        const restic = this.#launch(
+          ['backup', '--json', hostFlag, `--tag=${tags.join()}`, ...sourceArgs],
+          {
+            scope: own,
+            giveUpOn: unwritable,
+            sandbox: {
+              capabilities: touchingFiles,
+              copiesAttributes: isDir,
+              ...this.#sandboxView('rw', isDir ? 'ro' : undefined),
+            },
+            ...(isDir && { cwd: source }),
           },
-          ...(isDir && { cwd: source }),
-        });
+        );
         const written = isDir || feed(restic, source);
         const ended = restic.done.then(
           () => undefined,
-          (error: Error) => (exitCodeIn(error) === unreadable ? error : Promise.reject(error)),
+          (error: Error) =>
+            exitCodeIn(error) === unreadableExitCode ? error : Promise.reject(error),
         );
         const [summary, error] = await Promise.all([summaryOf(restic, extend), ended, written]);
         if (summary === undefined) throw error ?? new Error('restic has stored no snapshot');
@@ -278,28 +282,28 @@ export class Repository {
    */
   commit(
     id: string,
-    own: readonly string[],
-    more: readonly string[],
+    identityTags: readonly string[],
+    extraTags: readonly string[],
     scope: AbortSignal,
   ): Promise<readonly StoredSnapshot[]> {
-    const run = tagOf({ tags: own }, 'run');
-    const counts = (stored: readonly StoredSnapshot[]): boolean =>
+    const run = tagOf({ tags: identityTags }, 'run');
+    const hasCompleteRun = (stored: readonly StoredSnapshot[]): boolean =>
       completeSnapshots(stored).some((one) => tagOf(one, 'run') === run);
     return withPrograms(
       scope,
       async (limited) => {
         // The exit code of `restic tag` proves nothing: an append-only server keeps the tagged copy but refuses to delete the original.
         await this.#run(
-          ['tag', `--add=${[snapshotTags.complete, ...more].join()}`, id],
+          ['tag', `--add=${[snapshotTags.complete, ...extraTags].join()}`, id],
           limited,
         ).catch(() => undefined);
         const tagged = await this.#snapshots(limited);
-        if (counts(tagged)) return tagged;
+        if (hasCompleteRun(tagged)) return tagged;
         // Tagging has failed, so a receipt is stored instead: an almost empty snapshot whose tags declare the snapshot `id` complete.
-        const tags = [...own, ...more, `${snapshotTags.receipt}=${id}`];
+        const tags = [...identityTags, ...extraTags, `${snapshotTags.receipt}=${id}`];
         await this.save({ tags, source: placeholder }, limited);
         const stored = await this.#snapshots(limited);
-        if (!counts(stored)) throw new Error('the repository does not list the snapshot');
+        if (!hasCompleteRun(stored)) throw new Error('the repository does not list the snapshot');
         return stored;
       },
       commitLimit,
@@ -343,7 +347,7 @@ export class Repository {
   dump(id: string, scope: AbortSignal): Launched {
     return this.#launch(['--quiet', 'dump', '--no-lock', id, '/dump'], {
       scope,
-      sandbox: { capabilities: readingFiles, ...this.#root('ro') },
+      sandbox: { capabilities: readingFiles, ...this.#sandboxView('ro') },
     });
   }
 
@@ -373,7 +377,7 @@ export class Repository {
         scope: own,
         cwd,
         giveUpOn: needsAdmin ? undefined : attributeRefused,
-        sandbox: { capabilities: restoringFiles(needsAdmin), ...this.#root('ro', 'rw') },
+        sandbox: { capabilities: restoringFiles(needsAdmin), ...this.#sandboxView('ro', 'rw') },
       });
       restic.stdin.end();
       await Promise.all([followRestore(restic, onProgress), restic.done]);
@@ -384,7 +388,7 @@ export class Repository {
    * Returns the sandbox's view of the file system. With SFTP, restic sees everything, because the node's ssh configuration may name any
    * file.
    */
-  #root(repository: Access, volume?: Access): Pick<Sandbox, 'root' | 'hidesMounts'> {
+  #sandboxView(repository: Access, volume?: Access): Pick<Sandbox, 'root' | 'hidesMounts'> {
     const { RESTIC_REPOSITORY: location = '', RESTIC_CACERT } = this.#env;
     if (location.startsWith('sftp:')) return { hidesMounts: volume !== undefined };
     const files = [...systemFiles, resticPath(), ...(RESTIC_CACERT ? [RESTIC_CACERT] : [])];
@@ -406,20 +410,20 @@ export class Repository {
 
   #launch(args: readonly string[], options: LaunchOptions): Launched {
     const program = [
-      ...(this.#roots ? ['sh', '-c', withRoots] : []),
+      ...(this.#caCertificates ? ['sh', '-c', withRoots] : []),
       this.#remote?.path ?? resticPath(),
     ];
     const sftp = sharedLogin(this.#env['RESTIC_REPOSITORY'] ?? '');
     const env = {
       ...this.#env,
       ...sftp.env,
-      ROOTS: this.#roots,
+      ROOTS: this.#caCertificates,
       RESTIC_PROGRESS_FPS: args[0] === '--quiet' ? '' : '2',
     };
     const cache = this.cache ? `--cache-dir=${this.cache}` : '--no-cache';
     const restic = (this.#remote?.launch ?? launch)([...program, cache, ...sftp.args, ...args], {
       cwd: '/',
-      sandbox: maintaining,
+      sandbox: maintenanceSandbox,
       ...options,
       env,
       name: 'restic',

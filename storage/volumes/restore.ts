@@ -55,7 +55,7 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
   await requireSpace(spare.Mountpoint, Number(tagOf(snapshot, 'size') ?? 0));
   let result: JobResult = {};
   if (method === 'dump-tar') result = await restoreArchive(repository, snapshot, restore);
-  else if (hasTag(snapshot, snapshotTags.empty)) result = emptinessIn(snapshots);
+  else if (hasTag(snapshot, snapshotTags.empty)) result = emptySnapshotWarning(snapshots);
   else await restoreFiles(repository, snapshot, restore);
   const isFile = hasTag(snapshot, snapshotTags.singleFile);
   // The backup of a single bind-mounted file is marked as such for the exchange. A directory gets its recorded owner and mode.
@@ -88,7 +88,7 @@ async function restoreFiles(
 }
 
 /** Returns the warning for a restored empty snapshot. It names the latest snapshot with data, if there is one. */
-function emptinessIn(snapshots: readonly Snapshot[]): JobResult {
+function emptySnapshotWarning(snapshots: readonly Snapshot[]): JobResult {
   const { id } = snapshots.findLast((one) => !hasTag(one, snapshotTags.empty)) ?? {};
   return id
     ? {

@@ -44,9 +44,10 @@ export async function requireSameFiles(
  * which later mounts reach only if the node's mounts are shared.
  */
 export async function requireSameMounts(dir: string): Promise<void> {
-  const own = new Set((await mountsOfProcess('self')).map(({ identity }) => identity));
+  const visibleMounts = new Set((await mountsOfProcess('self')).map(({ identity }) => identity));
   const hidden = (await mountsOfProcess(1)).find(
-    ({ identity, point }) => !own.has(identity) && (isWithin(dir, point) || isWithin(point, dir)),
+    ({ identity, point }) =>
+      !visibleMounts.has(identity) && (isWithin(dir, point) || isWithin(point, dir)),
   );
   if (hidden)
     throw new Error(

@@ -13,7 +13,7 @@ const wholeBytesMax = 8e6;
 /** What an entry takes in the lists and directories of the stage. */
 const entryBytes = 1_024;
 /** The bit of `CAP_SYS_ADMIN`. */
-const sysAdmin = 1 << 21;
+const sysAdminBit = 1 << 21;
 
 type Store = 'placeholders' | 'copies';
 
@@ -31,7 +31,7 @@ export class Stage {
   readonly #dir: string;
   #batches = 0;
   /** True if the last copy needed `sys_admin`. Later steps then skip the search for protected attributes, which prolongs a freeze. */
-  #isAdmin = false;
+  #needsSysAdmin = false;
 
   constructor(volume: string, dir: string) {
     this.#volume = volume;
@@ -94,9 +94,10 @@ export class Stage {
     if (!hasSpace)
       throw new Error(`its disk has no room for ${Math.ceil(bytes / 1e6)} MB of changed files`);
     await writeRecords(this.#file('plan'), this.#plan('copies', scope));
-    const options = { argument: since, copies: !this.#isAdmin, isAdmin: this.#isAdmin };
+    const options = { argument: since, copies: !this.#needsSysAdmin, isAdmin: this.#needsSysAdmin };
     // The script prints the bit mask of the capabilities that the sandbox has granted to it.
-    this.#isAdmin = (Number(await this.#run(scripts.copyScript, scope, options)) & sysAdmin) !== 0;
+    this.#needsSysAdmin =
+      (Number(await this.#run(scripts.copyScript, scope, options)) & sysAdminBit) !== 0;
   }
 
   /** Begins the tree of the last listing with its directories and placeholders. Resolves with the number of placeholders. */
@@ -109,7 +110,7 @@ export class Stage {
   async completeTree(scope: AbortSignal): Promise<number> {
     const count = await this.#moveIntoTree('copies', scope);
     // symbolic links come last, because the step before runs outside the sandbox
-    await this.#run(scripts.extractScript, scope, { isAdmin: this.#isAdmin });
+    await this.#run(scripts.extractScript, scope, { isAdmin: this.#needsSysAdmin });
     const path = (await this.#run(scripts.differenceScript, scope)).replace('\0', '');
     if (path !== '') throw new Error(`the local copy of ${path} differs from the original`);
     return count;

@@ -33,15 +33,15 @@ export async function* storedVersions(sorted: AsyncIterable<string>): AsyncGener
   for await (const record of sorted) {
     const [key = '', side, ...facts] = record.split('\t');
     if (key !== group.key) {
-      yield* agreed(group.listed, group.stored);
+      yield* matchingRecords(group.listed, group.stored);
       group = { key, listed: [], stored: [] };
     }
     (side === 'listed' ? group.listed : group.stored).push(facts.join('\t'));
   }
-  yield* agreed(group.listed, group.stored);
+  yield* matchingRecords(group.listed, group.stored);
 }
 
-function agreed(listed: readonly string[], stored: readonly string[]): readonly string[] {
+function matchingRecords(listed: readonly string[], stored: readonly string[]): readonly string[] {
   // paths that differ only in invalid bytes cannot be told apart
   if (listed.length !== 1 || stored.length !== 1) return [];
   return listed.filter((record) => {

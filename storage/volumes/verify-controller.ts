@@ -86,7 +86,7 @@ export class VerifyController implements Controller {
   readonly #context: StorageTask;
   readonly #plan: VerifyPlan;
   /** The scratch volumes that hold a bind-mounted file. */
-  readonly #files = new Set<string>();
+  readonly #singleFileVolumes = new Set<string>();
 
   constructor(parts: StorageTask, plan: VerifyPlan) {
     this.#context = parts;
@@ -104,8 +104,8 @@ export class VerifyController implements Controller {
     try {
       for (const copy of this.#plan.copies) await this.#restore(copy, settings, scope);
       const { check } = this.#plan;
-      const own = { ...parts, files: files.filter((file) => file !== secret) };
-      if (check) await this.#check(await this.#startService(own, scope), check, scope);
+      const serviceParts = { ...parts, files: files.filter((file) => file !== secret) };
+      if (check) await this.#check(await this.#startService(serviceParts, scope), check, scope);
     } finally {
       await this.remove(timeoutSignal(cleanupMs));
     }
@@ -150,7 +150,7 @@ export class VerifyController implements Controller {
         scope,
         onProgress: () => undefined,
       });
-      if (await readNote(spare, 'file')) this.#files.add(scratch);
+      if (await readNote(spare, 'file')) this.#singleFileVolumes.add(scratch);
     }).catch((error: unknown) => {
       const verdict = isOutOfMemory(error) ? 'could not be tested' : 'does not restore';
       throw new Error(
@@ -167,7 +167,7 @@ export class VerifyController implements Controller {
     const Mounts = (container.Mounts ?? [])
       .filter(isHarmless)
       .map((mount) =>
-        this.#files.has(mount.Source ?? '')
+        this.#singleFileVolumes.has(mount.Source ?? '')
           ? { ...mount, VolumeOptions: { NoCopy: true, Subpath: singleFile } }
           : mount,
       );
@@ -197,7 +197,7 @@ export class VerifyController implements Controller {
     scope: AbortSignal,
   ): Promise<void> {
     const { engine } = this.#context;
-    let last = 'it has not ended';
+    let lastFailure = 'it has not ended';
     const repeat = async (own: AbortSignal): Promise<void> => {
       for (; ; await pause(systemClock, 1_000, own)) {
         own.throwIfAborted();
@@ -209,7 +209,7 @@ export class VerifyController implements Controller {
           () => undefined,
         );
         if (exit?.code === 0) return;
-        if (exit) last = withOutput(`exit code ${exit.code}`, exit.stderr || printed);
+        if (exit) lastFailure = withOutput(`exit code ${exit.code}`, exit.stderr || printed);
         const { State } = await inspectContainer(engine, id, own);
         if (!State.Running)
           throw new Error(
@@ -222,7 +222,9 @@ export class VerifyController implements Controller {
     };
     await withPrograms(scope, repeat, { ms: timeoutMs, why: timedOut }).catch((error: unknown) => {
       if (errorText(error) !== timedOut) throw error;
-      throw new Error(`the check command has not passed within ${timeoutMs / 1_000} s: ${last}`);
+      throw new Error(
+        `the check command has not passed within ${timeoutMs / 1_000} s: ${lastFailure}`,
+      );
     });
   }
 }

@@ -39,7 +39,7 @@ export class VolumeSizes {
   readonly #entries = new Map<string, Entry>();
   readonly #measuring = new Queue();
   /** The number of volumes that share the time budget for measuring. The more there are, the less often each one is measured. */
-  #parts = 0;
+  #budgetShares = 0;
 
   constructor(clock: Pick<Clock, 'now'>, diskUsage: (dir: string) => Promise<number>) {
     this.#clock = clock;
@@ -52,7 +52,7 @@ export class VolumeSizes {
     for (const [name, entry] of this.#entries)
       if (now > entry.requestedAt + cacheTtlMs) this.#entries.delete(name);
       else entry.isOutdated ||= wasUsed(entry.state);
-    this.#parts = budgetParts([...this.#entries.values()], now);
+    this.#budgetShares = budgetParts([...this.#entries.values()], now);
   }
 
   /** Drops a volume's cached size, so that the next `sizeOf` measures it at once and never returns the former size. */
@@ -67,7 +67,7 @@ export class VolumeSizes {
   async sizeOf(state: VolumeState, deadline: AbortSignal): Promise<Size> {
     const now = this.#clock.now();
     const entry = this.#entryFor(state, now);
-    if (isMeasurementDue(entry, this.#parts, now))
+    if (isMeasurementDue(entry, this.#budgetShares, now))
       await within(deadline, this.#measure(entry)).catch(() => undefined);
     return entry.size;
   }

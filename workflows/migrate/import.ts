@@ -39,14 +39,14 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   if (moved.Ingress !== undefined) await replaceIngress(sendRequest, moved.Ingress, failed);
   await makeNetworks(sendRequest, moved, failed);
   await makeFiles(sendRequest, 'config', moved.Configs, failed, ({ Data }) => Data);
-  const isComplete = await makeFiles(
+  const hasAllSecrets = await makeFiles(
     sendRequest,
     'secret',
     moved.Secrets,
     failed,
     ({ Name, Driver }) => (Driver === undefined ? readSecret(dir, Name)?.toString('base64') : ''),
   );
-  if (isComplete) {
+  if (hasAllSecrets) {
     removeSecrets(dir);
     for (const file of moved.Secrets.map(({ Name }) => secretPath(dir, Name)).filter(existsSync))
       progress(
@@ -72,13 +72,13 @@ async function showUnlockKey(sendRequest: SendRequest): Promise<void> {
 /** The number of services that are created in parallel. */
 const parallelCreates = 8;
 
-type Plain = Readonly<Record<string, unknown>>;
+type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Merges the exported swarm settings into the new swarm's spec, section by section. */
 const merged = (spec: object, given: object): object => ({
   ...spec,
   ...Object.fromEntries(
-    Object.entries(given as Plain)
+    Object.entries(given as JsonObject)
       .filter(([, value]) => value !== undefined && value !== null)
       .map(([key, value]) => [
         key,
@@ -112,7 +112,7 @@ async function makeFiles(
   failed: string[],
   contentOf: (file: MovedFile) => string | undefined,
 ): Promise<boolean> {
-  const before = failed.length;
+  const earlierFailureCount = failed.length;
   const existing = await idsOf(sendRequest, kind);
   for (const file of files) {
     if (existing.has(file.Name)) continue;
@@ -126,7 +126,7 @@ async function makeFiles(
         sendRequest('POST', `/${kind}s/create`, { ...file, Data }),
       );
   }
-  return failed.length === before;
+  return failed.length === earlierFailureCount;
 }
 
 async function makeServices(

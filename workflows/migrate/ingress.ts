@@ -14,13 +14,17 @@ export function isDefaultIngress(
 ): boolean {
   const [pool = '10.0.0.0/8'] = cluster.DefaultAddrPool ?? [];
   // Docker gives its ingress network the first subnet of the default address pool. natswarm uses a fixed one.
-  const usual = isNatswarm
+  const defaultSubnet = isNatswarm
     ? '10.255.0.0/16'
     : pool.replace(/(?<!\d)\d+$/, `${cluster.SubnetSize || 24}`);
   // The VXLAN ID is an option that the swarm sets by itself.
-  const isPlain = Object.keys({ ...Options, ...Labels }).every((name) => name === vniOption);
-  const hasUsualSubnet = (IPAM?.Config ?? []).every(({ Subnet }) => Subnet === usual);
-  return Ingress === true && Name === 'ingress' && isPlain && hasUsualSubnet && !EnableIPv6;
+  const hasNoCustomOptions = Object.keys({ ...Options, ...Labels }).every(
+    (name) => name === vniOption,
+  );
+  const hasUsualSubnet = (IPAM?.Config ?? []).every(({ Subnet }) => Subnet === defaultSubnet);
+  return (
+    Ingress === true && Name === 'ingress' && hasNoCustomOptions && hasUsualSubnet && !EnableIPv6
+  );
 }
 
 /** Replaces the new swarm's ingress network, unless it is the wanted one. */

@@ -57,8 +57,8 @@ export async function awaitNodes(
     const names = missing.map(({ Hostname }) => Hostname);
     missing = await waitFor(names.join(', '), async () => {
       // while managers join, there may be no leader for a moment
-      const left = await labelNodes(sendRequest, missing).catch(() => missing);
-      return left.length < names.length ? left : undefined;
+      const stillMissing = await labelNodes(sendRequest, missing).catch(() => missing);
+      return stillMissing.length < names.length ? stillMissing : undefined;
     });
     // what fails now is tried again with the next node
     await makeVolumes(sendRequest, Volumes, []).catch(() => undefined);
@@ -89,9 +89,9 @@ async function showNext(
 ): Promise<void> {
   const { sendRequest } = new Client(host);
   const encryptFlag = (await isSwarmEncrypted(sendRequest)) ? '' : ' --no-encrypt';
-  const forward = `${takesSocket ? ' --take-socket' : ''}${encryptFlag}`;
+  const forwardFlags = `${takesSocket ? ' --take-socket' : ''}${encryptFlag}`;
   const isBack = !(await runsNatswarm(sendRequest));
-  const flags = isBack ? reverseFlags : forward;
+  const flags = isBack ? reverseFlags : forwardFlags;
   const { Swarm } = await sendRequest<ApiInfo>('GET', '/info');
   const rank = ({ Role }: MovedNode): number => Number(Role === 'manager');
   progress(

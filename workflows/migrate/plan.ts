@@ -79,12 +79,13 @@ function downtimeText(
   if (Mode.ReplicatedJob ?? Mode.GlobalJob) return 'is a job';
   if (hostnames.length === 0) return 'does not run';
   if (Mode.Global) return 'on each node while that one is switched';
-  const places =
+  const allowedNodes =
     holds.find((hold) => hold.service === service)?.nodes ??
     fittingNodes(service, found.nodes).map(hostnameOf);
   const [first] = orderOf(found.nodes).map(hostnameOf);
   // A service is down if only one node may run it, or if it runs only on the first node to switch. Otherwise the new swarm starts it
   // while the old swarm still runs it on other nodes.
-  const isAlone = places.length === 1 || (hostnames.length === 1 && hostnames[0] === first);
-  return isAlone ? `while ${hostnames.join(', ')} is switched` : 'no, served by other nodes';
+  const hasDowntime =
+    allowedNodes.length === 1 || (hostnames.length === 1 && hostnames[0] === first);
+  return hasDowntime ? `while ${hostnames.join(', ')} is switched` : 'no, served by other nodes';
 }

@@ -48,7 +48,7 @@ export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
   const withSocket = services.filter(({ Spec }) => needsSocket(Spec)).map(({ Spec }) => Spec.Name);
   // An image name whose first part has a dot or a port names a registry, which may need credentials.
-  const foreign = services
+  const withRegistry = services
     .filter(({ Spec }) => /^[^/.:]*[.:][^/]*\//.test(Spec.TaskTemplate.ContainerSpec?.Image ?? ''))
     .map(({ Spec }) => Spec.Name);
   const withRole = services
@@ -69,7 +69,7 @@ export function remarksOn(found: FoundSwarm): string[] {
       'natswarm takes /run/docker.sock on each node, so that these mounts reach the new swarm. That restarts the engine; where standalone containers would stop, switch only warns',
     ),
     ...remarkFor(
-      foreign,
+      withRegistry,
       'private registry credentials cannot be copied; set them again with docker service update --with-registry-auth SERVICE',
     ),
     ...(cluster.Spec.EncryptionConfig?.AutoLockManagers === true

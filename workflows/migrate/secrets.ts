@@ -30,10 +30,12 @@ export async function readSecrets(
   { Name, Swarm }: ApiInfo,
   secrets: readonly ApiFile[],
 ): Promise<ReadonlyMap<string, Buffer>> {
-  const read = new Map<string, Buffer>();
+  const contents = new Map<string, Buffer>();
   // Templated secrets are skipped, because containers receive only the evaluated template.
-  const plain = secrets.filter(({ Spec }) => Spec.Driver === undefined && !Spec.Templating);
-  if (plain.length === 0) return read;
+  const readableSecrets = secrets.filter(
+    ({ Spec }) => Spec.Driver === undefined && !Spec.Templating,
+  );
+  if (readableSecrets.length === 0) return contents;
   const { sendRequest } = new Client(host);
   if (!host.url.startsWith('unix:'))
     throw new Error('secrets are read on the manager itself: run this there, or use --no-secrets');
@@ -44,28 +46,32 @@ export async function readSecrets(
         `run this on another manager, use --no-secrets, or: docker node update --availability active ${shellWord(Name)}`,
     );
   // an image in use certainly runs here
-  const [used] = await sendRequest<{ readonly ImageID: string }[]>('GET', '/containers/json');
-  const [other] = await sendRequest<{ readonly Id: string }[]>('GET', '/images/json');
-  const image = used?.ImageID ?? other?.Id;
+  const [runningContainer] = await sendRequest<{ readonly ImageID: string }[]>(
+    'GET',
+    '/containers/json',
+  );
+  const [anyImage] = await sendRequest<{ readonly Id: string }[]>('GET', '/images/json');
+  const image = runningContainer?.ImageID ?? anyImage?.Id;
   if (image === undefined)
     throw new Error(`${Name} has no image to read secrets with: pull one, or use --no-secrets`);
   await removeHelper(sendRequest);
   const exit = (): never => process.exit(130);
-  const end = (): void => {
+  const onSignal = (): void => {
     removeHelper(sendRequest).then(exit, exit);
   };
-  process.once('SIGINT', end).once('SIGTERM', end);
+  process.once('SIGINT', onSignal).once('SIGTERM', onSignal);
   try {
-    await sendRequest('POST', '/services/create', helperSpec(Swarm.NodeID, image, plain));
+    await sendRequest('POST', '/services/create', helperSpec(Swarm.NodeID, image, readableSecrets));
     const container = await waitFor(
       'a task that has the secrets',
       () => helperTask(sendRequest),
       90,
     );
-    for (const { ID, Spec } of plain) read.set(Spec.Name, await contentOf(host, container, ID));
-    return read;
+    for (const { ID, Spec } of readableSecrets)
+      contents.set(Spec.Name, await contentOf(host, container, ID));
+    return contents;
   } finally {
-    process.off('SIGINT', end).off('SIGTERM', end);
+    process.off('SIGINT', onSignal).off('SIGTERM', onSignal);
     await removeHelper(sendRequest);
   }
 }
@@ -108,19 +114,19 @@ async function helperTask(sendRequest: SendRequest): Promise<string | undefined>
 async function contentOf(host: DaemonHost, container: string, secretId: string): Promise<Buffer> {
   const { sendRequest } = new Client(host);
   const Cmd = ['/bin/cat', `/run/secrets/${secretId}`];
-  const made = await sendRequest<{ readonly Id: string }>('POST', `/containers/${container}/exec`, {
+  const exec = await sendRequest<{ readonly Id: string }>('POST', `/containers/${container}/exec`, {
     AttachStdout: true,
     AttachStderr: true,
     Cmd,
   });
-  const start = { method: 'POST', path: `/exec/${made.Id}/start`, body: { Detach: false } };
+  const start = { method: 'POST', path: `/exec/${exec.Id}/start`, body: { Detach: false } };
   const { body } = await requestHost(host, start);
   const parts: Buffer[] = [];
   for await (const { stream, data } of framesOf(Readable.from([body])))
     if (stream === 'stdout') parts.push(Buffer.from(data));
   const { ExitCode } = await sendRequest<{ readonly ExitCode: number | null }>(
     'GET',
-    `/exec/${made.Id}/json`,
+    `/exec/${exec.Id}/json`,
   );
   if (ExitCode !== 0) throw new Error(`cannot read a secret: cat exited with code ${ExitCode}`);
   return Buffer.concat(parts);

@@ -124,15 +124,15 @@ async function enter(
   aim: SwitchTarget,
   addresses: Addresses,
 ): Promise<void> {
-  const own = { ListenAddr: '0.0.0.0:2377', ...addresses };
+  const ownAddresses = { ListenAddr: '0.0.0.0:2377', ...addresses };
   if ('begin' in aim) {
     const { DefaultAddrPool, SubnetSize, DataPathPort, Spec } = aim.begin.Cluster;
     // with autolock from the start, the manager's keys never reach its disk in plain text
     const settings = { DefaultAddrPool, SubnetSize, DataPathPort, ...Spec.EncryptionConfig };
-    await sendRequest('POST', '/swarm/init', { ...own, ...settings });
+    await sendRequest('POST', '/swarm/init', { ...ownAddresses, ...settings });
     return;
   }
-  const body = { ...own, RemoteAddrs: [aim.manager], JoinToken: aim.token };
+  const body = { ...ownAddresses, RemoteAddrs: [aim.manager], JoinToken: aim.token };
   await sendRequest('POST', '/swarm/join', body).catch((error: unknown) => {
     if (!hasReason(error, 'join-continues')) throw error;
   });
@@ -178,10 +178,10 @@ async function leave(
     'stopping containers',
     sendRequest('POST', `/swarm/leave?force=${isLast ? 1 : 0}`),
   );
-  const left = await networksLeft(sendRequest);
-  if (left.length > 0)
+  const leftoverNetworks = await networksLeft(sendRequest);
+  if (leftoverNetworks.length > 0)
     progress(
-      `the engine still has the old networks ${left.join(', ')}: restart it if tasks are rejected with "Pool overlaps"`,
+      `the engine still has the old networks ${leftoverNetworks.join(', ')}: restart it if tasks are rejected with "Pool overlaps"`,
     );
 }
 
@@ -217,7 +217,7 @@ const othersOf = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
   nodes.filter((node) => node.ID !== id && node.Status.State === 'ready');
 
 /** How long to wait for departed nodes to be shown as down, s. Docker shows them as ready for about 15 s. */
-const leftShownS = 30;
+const downDetectionS = 30;
 
 /** Throws unless this manager is the old swarm's last ready node, because the others would be left without a manager. */
 async function requireLast(sendRequest: SendRequest, id: string): Promise<void> {
@@ -226,7 +226,7 @@ async function requireLast(sendRequest: SendRequest, id: string): Promise<void> 
     others = othersOf(await sendRequest<ApiNode[]>('GET', '/nodes'), id);
     return others.length === 0 ? true : undefined;
   };
-  await waitFor('the old swarm to notice which nodes have left', checkAlone, leftShownS).catch(
+  await waitFor('the old swarm to notice which nodes have left', checkAlone, downDetectionS).catch(
     (error: unknown) => {
       if (others.length === 0) throw error;
       throw new Error(

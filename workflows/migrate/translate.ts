@@ -196,7 +196,7 @@ function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
   // The VXLAN IDs are dropped, because the new swarm allocates its own.
   const { [vniOption]: _, ...Options } = network.Options ?? {};
   const { IPAM, Labels, ConfigFrom } = network;
-  const hasConfig = (ConfigFrom?.Network ?? '') !== '';
+  const usesConfigNetwork = (ConfigFrom?.Network ?? '') !== '';
   const body = {
     Name,
     Driver,
@@ -206,9 +206,9 @@ function networkFrom(network: ApiNetwork): object & { readonly Name: string } {
     Attachable,
     ...(network.Ingress && { Ingress: true }),
     ...(network.EnableIPv4 === false && EnableIPv6 && { EnableIPv4: false }),
-    Options: hasConfig ? {} : Options,
+    Options: usesConfigNetwork ? {} : Options,
     Labels: Labels ?? {},
-    ...(hasConfig
+    ...(usesConfigNetwork
       ? { ConfigFrom }
       : { IPAM: { Driver: IPAM?.Driver, Options: IPAM?.Options, Config: IPAM?.Config ?? [] } }),
   };
@@ -232,9 +232,9 @@ function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
 
 /** Returns a service's spec with names instead of IDs. Throws with the reason if natswarm would reject it. */
 function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]): Spec {
-  const { Networks: old, ...spec } = service.Spec;
+  const { Networks: legacyNetworks, ...spec } = service.Spec;
   const { TaskTemplate } = spec;
-  const { ContainerSpec, Placement, Networks = old } = TaskTemplate;
+  const { ContainerSpec, Placement, Networks = legacyNetworks } = TaskTemplate;
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
@@ -282,10 +282,10 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   };
   // The spec is validated as `docker service create` would do it. The names stand in for the IDs, which do not exist yet.
   const withNames = withIds(moved, (_, name) => name);
-  const read = convertServiceSpec(withNames, { apiVersion: '', newName: () => '' });
-  checkServiceSpec(read);
-  checkServiceLabelNames(read);
-  remarks.push(...serviceRemarks(withNames, read));
+  const converted = convertServiceSpec(withNames, { apiVersion: '', newName: () => '' });
+  checkServiceSpec(converted);
+  checkServiceLabelNames(converted);
+  remarks.push(...serviceRemarks(withNames, converted));
   return moved;
 }
 

@@ -111,14 +111,14 @@ export async function makeVolumes(
   const secrets = await idsOf(sendRequest, 'secret');
   const waiting: string[] = [];
   for (const { Body, After } of volumes.filter((one) => !existing.has(one.Body.Name))) {
-    const left = After.filter((name) => !nodes.has(name)).join(', ');
-    if (left === '')
+    const unmovedNodes = After.filter((name) => !nodes.has(name)).join(', ');
+    if (unmovedNodes === '')
       await attempt(`volume ${Body.Name}`, failed, () =>
         sendRequest('POST', '/volumes/create', withNewIds(Body, nodes, secrets)),
       );
     else
       waiting.push(
-        `volume ${Body.Name} does not exist yet, because the old swarm may use it on ${left}. If that is off for good, ` +
+        `volume ${Body.Name} does not exist yet, because the old swarm may use it on ${unmovedNodes}. If that is off for good, ` +
           'docker volume create with the same name, driver and options gives the same volume',
       );
   }

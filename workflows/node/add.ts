@@ -74,7 +74,7 @@ export async function addNodes(
 
   for (const server of servers)
     try {
-      await provide(server, { manager, members }, options);
+      await provision(server, { manager, members }, options);
       if (await server.isOutside())
         await (server === founder
           ? create(server, advertiseAddr)
@@ -140,7 +140,7 @@ async function applyEncryption(founder: Server, { encrypt }: AddOptions): Promis
 }
 
 /** Installs natswarm and takes the Docker socket if needed. Taking it restarts the daemon, so a node gets an upgrade's precautions. */
-async function provide(
+async function provision(
   server: Server,
   { manager, members }: Target,
   options: AddOptions,

@@ -29,7 +29,7 @@ const alreadyEncrypted =
   'Overlay traffic is already encrypted. Only "natswarm swarm encrypt --off" turns that off.';
 const notAllUpgraded = `Overlay traffic was not encrypted, because some nodes still run natswarm before ${floorVersion}. Upgrade them, and run "natswarm swarm encrypt".`;
 
-const note = (text: string): Summary => ({ text, isComplete: true });
+const completeSummary = (text: string): Summary => ({ text, isComplete: true });
 
 /**
  * Applies the user's choice, or prompts for one if the swarm has none. Never rejects; only a failure to encrypt sets `isComplete: false`.
@@ -45,10 +45,10 @@ export async function settleEncryption(
     // Without a flag, nothing is offered if the swarm has stored a choice already (`Chosen`), or if some nodes are too old to encrypt.
     if (choice === undefined && (Chosen || !AllUpgraded)) return undefined;
     // `--no-encrypt` only declines the offer, because a script repeats it at each upgrade
-    if (Encrypted) return note(alreadyEncrypted);
+    if (Encrypted) return completeSummary(alreadyEncrypted);
     if (choice === true && !AllUpgraded) throw new Error(notAllUpgraded);
     choice ??= force ? undefined : await promptForChoice();
-    if (choice === undefined) return note(undecided);
+    if (choice === undefined) return completeSummary(undecided);
     return await (choice ? turnOn(manager) : keepOff(manager));
   } catch (error) {
     if (choice === true) return { text: userMessage(error), isComplete: false };
@@ -77,7 +77,7 @@ async function keepOff(manager: SendRequest): Promise<Summary> {
   const call = callsOver(manager);
   await call('encryption.set', { off: true });
   const { Chosen } = await call('encryption.status', {});
-  return note(
+  return completeSummary(
     Chosen
       ? 'Overlay traffic stays unencrypted; "natswarm swarm encrypt" encrypts it.'
       : 'Overlay traffic stays unencrypted. Only upgraded managers store that choice, so repeat --no-encrypt when you upgrade the others.',

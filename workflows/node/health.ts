@@ -25,10 +25,10 @@ export function relevantFindings(
 ): readonly Finding[] {
   // a node's data path address is not in the API, so any address but a healthy node's may be that of a failed one
   const healthy = new Set(members.filter(isHealthy).flatMap(addressesOf));
-  const isExpected = (peer: string | undefined): boolean =>
+  const mayBeFailedNode = (peer: string | undefined): boolean =>
     peer !== undefined && !healthy.has(peer) && !members.every(isHealthy);
   return findings.filter(
-    (finding) => ['warning', 'bad'].includes(finding.verdict) && !isExpected(peerOf(finding)),
+    (finding) => ['warning', 'bad'].includes(finding.verdict) && !mayBeFailedNode(peerOf(finding)),
   );
 }
 
@@ -44,9 +44,9 @@ export const isConnection = (finding: Finding): boolean => peerOf(finding) !== u
 export async function checkHealth(
   server: Server,
   manager: SendRequest,
-  counts: (finding: Finding) => boolean = () => true,
+  shouldCheck: (finding: Finding) => boolean = () => true,
 ): Promise<void> {
-  const findings = (await server.doctor()).filter(counts);
+  const findings = (await server.doctor()).filter(shouldCheck);
   const list = (): Promise<readonly Member[]> => manager('GET', '/nodes');
   // A probe may have failed because its target has just gone down. The swarm gets time to notice that, which excuses the failure.
   const checkExplained = async (): Promise<readonly Member[] | undefined> => {

@@ -18,10 +18,10 @@ export const labelOf = ({ Spec }: Member, name: keyof typeof rebootLabels): stri
 export class RebootTurn {
   readonly #swarm: Maintenance<SwarmAccess>;
   readonly #node: Member;
-  readonly #before: Health;
+  readonly #baseline: Health;
 
-  private constructor(swarm: Maintenance<SwarmAccess>, node: Member, before: Health) {
-    [this.#swarm, this.#node, this.#before] = [swarm, node, before];
+  private constructor(swarm: Maintenance<SwarmAccess>, node: Member, baseline: Health) {
+    [this.#swarm, this.#node, this.#baseline] = [swarm, node, baseline];
   }
 
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
@@ -41,22 +41,24 @@ export class RebootTurn {
   /** Pauses the node, waits for its jobs, moves the tasks that can move, and drains the rest. */
   async vacate(jobWait: JobWait): Promise<void> {
     const [swarm, node] = [this.#swarm, this.#node];
-    const held = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
+    const availabilityDuringReboot = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
     const labels = {
       [rebootLabels.availability]: this.#availability,
-      [rebootLabels.services]: awaitedText(this.#before),
+      [rebootLabels.services]: awaitedText(this.#baseline),
     };
     await pauseForJobs(swarm.access, node, jobWait, {
-      begin: () => swarm.update(node, { Availability: held }, labels),
+      begin: () => swarm.update(node, { Availability: availabilityDuringReboot }, labels),
       undo: () => this.#restore(Object.keys(labels)),
     });
-    await swarm.evacuate(node, this.#before).catch(async (error: unknown) => {
+    await swarm.evacuate(node, this.#baseline).catch(async (error: unknown) => {
       // A service that failed elsewhere may need this node, so it is reactivated. It stays marked for the reboot.
-      const late = await this.#giveBack(Object.keys(labels)).then(
+      const secondFailureText = await this.#giveBack(Object.keys(labels)).then(
         () => '',
         (second: unknown) => `; then ${errorText(second)}`,
       );
-      throw new Error(`not rebooted, because ${userMessage(error)}${late}`, { cause: error });
+      throw new Error(`not rebooted, because ${userMessage(error)}${secondFailureText}`, {
+        cause: error,
+      });
     });
     await swarm.drain(node);
   }
@@ -71,8 +73,8 @@ export class RebootTurn {
     // its tasks can only return to an active node
     if (Availability !== 'drain') {
       await swarm.update(node, { Availability: 'active' });
-      await swarm.revive(this.#before);
-      await swarm.untilHealthy(node, this.#before).catch((error: Error) => {
+      await swarm.revive(this.#baseline);
+      await swarm.untilHealthy(node, this.#baseline).catch((error: Error) => {
         throw new Error(
           `${error.message}; to skip that wait, run "docker node update --label-rm ${rebootLabels.services} ${shellWord(nameOfMember(node))}"`,
         );

@@ -44,18 +44,24 @@ export async function rebootNodes(
   const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
   const selected = selectNodes(nodes, names);
-  const begun = selected.filter((node) => labelOf(node, 'boot') !== undefined);
+  const markedNodes = selected.filter((node) => labelOf(node, 'boot') !== undefined);
   const ownId = await swarm.ownNodeId();
-  if (options.all && begun.length > 0)
-    progress(`Continuing the interrupted reboot of ${listed(begun.map(nameOfMember))} only.`);
-  const steps = stepsFor(options.all && begun.length > 0 ? begun : selected, 'rebooted', (node) => {
-    if (
-      node.ID === ownId &&
-      swarm.access.host.tunnel === undefined &&
-      swarm.access.host.url.startsWith('unix:')
-    )
-      throw new Error('this command runs on that node; run it on a workstation or another manager');
-  });
+  if (options.all && markedNodes.length > 0)
+    progress(`Continuing the interrupted reboot of ${listed(markedNodes.map(nameOfMember))} only.`);
+  const steps = stepsFor(
+    options.all && markedNodes.length > 0 ? markedNodes : selected,
+    'rebooted',
+    (node) => {
+      if (
+        node.ID === ownId &&
+        swarm.access.host.tunnel === undefined &&
+        swarm.access.host.url.startsWith('unix:')
+      )
+        throw new Error(
+          'this command runs on that node; run it on a workstation or another manager',
+        );
+    },
+  );
   // An interrupted node goes first, because it may be needed for the quorum.
   const ordered = steps.toSorted(
     (a, b) => Number(!labelOf(a.node, 'availability')) - Number(!labelOf(b.node, 'availability')),
@@ -78,7 +84,8 @@ export async function rebootNodes(
   }
   const interruption = new Interruption('Interrupted. Run the command again to continue.');
   for (const [{ facts }, node] of checked)
-    if (!begun.includes(node)) await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
+    if (!markedNodes.includes(node))
+      await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
   const unmark = async (error: unknown): Promise<never> => {
     // the first error is the one to report
     for (const [, node] of checked)
@@ -90,7 +97,7 @@ export async function rebootNodes(
     const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
     interruption.enter(`Interrupted ${advice}`);
     // a command that has stopped nothing yet leaves nothing to continue
-    const isFirst = done === 0 && begun.length === 0;
+    const isFirst = done === 0 && markedNodes.length === 0;
     const jobWait: JobWait = {
       limitMs: options.jobTimeout,
       cancellable: (step) =>
@@ -105,15 +112,15 @@ export async function rebootNodes(
 
 /** Throws if the tasks of a node could not be stopped now. An interrupted node is finished in any case. */
 async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Promise<void> {
-  const later = nodes.filter((node) => !labelOf(node, 'availability'));
-  for (const node of later) {
+  const untouchedNodes = nodes.filter((node) => !labelOf(node, 'availability'));
+  for (const node of untouchedNodes) {
     // nothing can stop the tasks of a node that the managers refuse
     if (node.Status.State === 'down' && runsOldVersion(node))
       throw new Error(`${nameOfMember(node)} ${needsUpgrade}\nNo node was rebooted.`);
     const found = await swarm.call('node.dependents', { id: node.ID });
     // the missing member may be on the interrupted node, and each node is checked again before its drain
-    const mayPass = found.LacksMember && later.length < nodes.length;
-    if (found.Obstacle && !mayPass)
+    const mayResolveItself = found.LacksMember && untouchedNodes.length < nodes.length;
+    if (found.Obstacle && !mayResolveItself)
       throw new Error(`${nameOfMember(node)}: ${found.Obstacle}\nNo node was rebooted.`);
     if (node.Status.State === 'down') continue;
     for (const warning of found.Warnings ?? []) progress(`Warning: ${warning}`);
@@ -142,20 +149,20 @@ async function planFor(swarm: Maintenance, node: Member): Promise<string> {
 /** Empties, reboots and refills one node, or resumes that. `isOwn` is true if the command itself uses this node's API. */
 async function reboot(
   swarm: Maintenance,
-  before: Server,
+  serverBeforeBoot: Server,
   node: Member,
   jobWait: JobWait,
   isOwn: boolean,
 ): Promise<void> {
   const turn = await RebootTurn.of(swarm, node);
-  let server = before;
+  let server = serverBeforeBoot;
   // An unchanged boot ID means that the reboot is still to be done. Otherwise an interrupted run has already rebooted the server.
-  if ((labelOf(node, 'boot') ?? before.facts.boot) === before.facts.boot) {
-    const key = await beforeRestart(before, node, swarm.sendRequest);
+  if ((labelOf(node, 'boot') ?? serverBeforeBoot.facts.boot) === serverBeforeBoot.facts.boot) {
+    const key = await beforeRestart(serverBeforeBoot, node, swarm.sendRequest);
     await turn.vacate(jobWait);
     const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
     if (obstacle !== undefined) throw new Error(obstacle);
-    server = await restart(before);
+    server = await restart(serverBeforeBoot);
     await untilStarted(server, key);
     if (isOwn) swarm.access.host = server.host;
   } else {
@@ -172,29 +179,29 @@ async function reboot(
 }
 
 /** Reboots a server, and resolves with a new connection to it after its boot. */
-async function restart(before: Server): Promise<Server> {
-  before.report('rebooting');
-  const outcome = await outcomeOf(before.start(['systemctl', 'reboot']));
+async function restart(serverBeforeBoot: Server): Promise<Server> {
+  serverBeforeBoot.report('rebooting');
+  const outcome = await outcomeOf(serverBeforeBoot.start(['systemctl', 'reboot']));
   // The reboot may cut the SSH connection, which is no error. `outputOf` throws for any other failure.
   if (outcome.code !== sshFailed) outputOf(outcome, 'systemctl reboot');
-  const address = serverAddress(before.name);
+  const address = serverAddress(serverBeforeBoot.name);
   const isBatch = !process.stdin.isTTY;
-  let last = '';
+  let lastFailure = '';
   const check = async (): Promise<Server | undefined> => {
     try {
       await SshConnection.to(address, { isBatch, isRetry: true });
       const server = await Server.connect(address, isBatch, () => undefined);
-      if (server.facts.boot !== before.facts.boot) return server;
-      last = 'it has not shut down';
+      if (server.facts.boot !== serverBeforeBoot.facts.boot) return server;
+      lastFailure = 'it has not shut down';
     } catch (error) {
-      last = userMessage(error);
+      lastFailure = userMessage(error);
       // The remedy is cut off, because most errors go away once the server has booted.
-      showStatus(`… ${last.replace(/\. [A-Z].*/s, '')}`);
+      showStatus(`… ${lastFailure.replace(/\. [A-Z].*/s, '')}`);
     }
     return undefined;
   };
-  return waitFor(`${before.name} to boot`, check, limitS.boot).catch((error: unknown) => {
-    throw new Error(`${userMessage(error)}: ${last}`, { cause: error });
+  return waitFor(`${serverBeforeBoot.name} to boot`, check, limitS.boot).catch((error: unknown) => {
+    throw new Error(`${userMessage(error)}: ${lastFailure}`, { cause: error });
   });
 }
 

@@ -78,8 +78,8 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     return (await reachAll(stepsFor([one], 'retired'), reachOptions))[0]?.[0] as Server;
   };
   const server = await reach(node);
-  const heir = successor && (await reach(successor));
-  if (heir) swarm.access.host = heir.host;
+  const successorServer = successor && (await reach(successor));
+  if (successorServer) swarm.access.host = successorServer.host;
   const images = await imagesOnlyOn(swarm, node);
   const plan = planText(
     node,
@@ -102,10 +102,14 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     .catch((error: unknown) => {
       throw server.failure(error, 'The node may be paused. Run the command again to continue.');
     });
-  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${shellWord(heir?.name ?? 'USER@HOST')} --init".`;
-  const isMember = !canLeave(server);
+  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${shellWord(successorServer?.name ?? 'USER@HOST')} --init".`;
+  const isStillInSwarm = !canLeave(server);
   const localStep = `Its disk is read-only, so it could not leave. If you keep the server, repair the disk, and run "${server.docker} swarm leave --force".`;
-  return [await remove(swarm, node, isMember), isMember && localStep, heir && advice]
+  return [
+    await remove(swarm, node, isStillInSwarm),
+    isStillInSwarm && localStep,
+    successorServer && advice,
+  ]
     .filter(Boolean)
     .join('\n');
 }
@@ -212,8 +216,8 @@ async function emptyNode(
   options: RetireOptions,
 ): Promise<void> {
   const client = new Client(swarm.access.host);
-  const [heir] = await rankTargetNodes(client, node.ID);
-  if (heir === undefined) throw new Error('no other node is active');
+  const [imageTarget] = await rankTargetNodes(client, node.ID);
+  if (imageTarget === undefined) throw new Error('no other node is active');
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const awaited = new Map(await swarm.healthBaseline(node, dependents));
   // a global service may have no other node
@@ -221,19 +225,19 @@ async function emptyNode(
   await pause(swarm, node, options);
   for (const image of images) {
     showStatus(`copying image ${image}`);
-    const failed = (await followPush(swarm.call, image, { nodes: [heir] }, () => false)).find(
-      ({ State }) => State === 'failed',
-    );
+    const failed = (
+      await followPush(swarm.call, image, { nodes: [imageTarget] }, () => false)
+    ).find(({ State }) => State === 'failed');
     if (failed) throw new Error(`image ${image} was not copied: ${pushLine(failed)}`);
   }
   await abandonPaths(swarm, node, options);
   await moveVolumes(client, '', { from: node.ID, ...(options.host && { host: options.host }) });
   await swarm.evacuate(node, awaited);
   // a deploy may have added something meanwhile
-  const left = await swarm.call('node.dependents', { id: node.ID });
-  requireDispensable(left, options);
-  if (left.Volumes.length > 0)
-    throw new Error(`it is still the home of ${left.Volumes.join(', ')}`);
+  const remaining = await swarm.call('node.dependents', { id: node.ID });
+  requireDispensable(remaining, options);
+  if (remaining.Volumes.length > 0)
+    throw new Error(`it is still the home of ${remaining.Volumes.join(', ')}`);
   await swarm.drain(node);
   await swarm.untilHealthy(node, awaited);
 }

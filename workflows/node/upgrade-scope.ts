@@ -58,15 +58,16 @@ export async function upgradeScope(
   // The named nodes may be upgraded alone if that cannot pair an upgraded node with an outdated one as manager and worker.
   if (!isAll && !crossesFloor(nodes, planned)) return { reached: required, skipped: [] };
 
-  const others: Reached[] = [];
+  const reachedOutdated: Reached[] = [];
   const skipped: Skipped[] = [];
   for (const node of nodes.filter((one) => runsOldVersion(one) && !planned.includes(one))) {
     const found = await examine(node, selection, manager);
     if ('skipReason' in found) skipped.push({ node, reason: found.skipReason });
-    else others.push([found.server, node]);
+    else reachedOutdated.push([found.server, node]);
   }
-  if (!isAll && others.length > 0) throw new Error(selectionRefusal(others.map(([, one]) => one)));
-  const reached = [...required, ...others];
+  if (!isAll && reachedOutdated.length > 0)
+    throw new Error(selectionRefusal(reachedOutdated.map(([, one]) => one)));
+  const reached = [...required, ...reachedOutdated];
   if (reached.length === 0 && skipped.length > 0)
     throw new Error(['no node was upgraded:', ...skippedLines(skipped)].join('\n'));
   const upgraded = reached.map(([, node]) => node);
@@ -82,8 +83,8 @@ async function examine(
   manager: SendRequest,
 ): Promise<{ readonly server: Server } | { readonly skipReason: string }> {
   const isAll = names.length === 0;
-  const later = `run "natswarm node upgrade ${shellWord(nameOfMember(node))}"`;
-  const down = `it is down; when its server is up, ${later}`;
+  const upgradeAdvice = `run "natswarm node upgrade ${shellWord(nameOfMember(node))}"`;
+  const downReason = `it is down; when its server is up, ${upgradeAdvice}`;
   let step: Step;
   try {
     step = { node, address: addressOf(node) };
@@ -91,7 +92,7 @@ async function examine(
     return { skipReason: errorText(error) };
   }
   // An outdated node that the managers refuse is shown as down although its server responds. So an upgrade of all nodes tries it anyway.
-  if (isDown(node) && !isAll) return { skipReason: down };
+  if (isDown(node) && !isAll) return { skipReason: downReason };
   try {
     const server = await reach(step, { manager, trust });
     const obstacle = obstacleOn(server);
@@ -101,6 +102,8 @@ async function examine(
     if (isAll && !isDown(node))
       throw new Error(`${userMessage(error)}\n${unchanged}`, { cause: error });
     const cause = printable(userMessage(error).replaceAll('\n', ' '));
-    return { skipReason: isDown(node) ? `${down} (${cause})` : `${cause}; then ${later}` };
+    return {
+      skipReason: isDown(node) ? `${downReason} (${cause})` : `${cause}; then ${upgradeAdvice}`,
+    };
   }
 }

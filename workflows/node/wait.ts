@@ -13,11 +13,11 @@ export function untilReady(
   manager: SendRequest,
   isExpected: (node: Member) => boolean = () => true,
 ): Promise<Member> {
-  let last = '';
+  let lastStatus = '';
   const check = async (): Promise<Member | undefined> => {
     try {
       const { NodeID, LocalNodeState, Error: problem } = await server.swarm();
-      last = problem || `swarm: ${LocalNodeState}`;
+      lastStatus = problem || `swarm: ${LocalNodeState}`;
       if (LocalNodeState !== 'active') return undefined;
       const path = `/nodes/${encodeURIComponent(NodeID)}`;
       const node = await manager<Member>('GET', path);
@@ -25,13 +25,13 @@ export function untilReady(
       if (node.Spec.Role === 'manager') await server.sendRequest('GET', path);
       return isHealthy(node) && isExpected(node) ? node : undefined;
     } catch (error) {
-      last = errorText(error);
+      lastStatus = errorText(error);
       return undefined;
     }
   };
   return waitFor(`${server.name} to become ready`, check, limitS).catch(() => {
     throw new Error(
-      `the node is not ready after ${limitS} s (${last}); run "natswarm doctor --host ssh://${shellWord(server.name)}"`,
+      `the node is not ready after ${limitS} s (${lastStatus}); run "natswarm doctor --host ssh://${shellWord(server.name)}"`,
     );
   });
 }

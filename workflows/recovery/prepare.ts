@@ -66,7 +66,7 @@ export async function prepare(
       found: members.length > 0 ? undefined : await readVolumes(file, saved, restic, before),
     };
   };
-  const [{ saved, found }] = await withProgress(
+  const [{ saved, found: volumeSnapshots }] = await withProgress(
     'reading the backups',
     Promise.all([
       withServerError(first, read()),
@@ -79,7 +79,7 @@ export async function prepare(
       ),
     ]),
   );
-  if (found === undefined)
+  if (volumeSnapshots === undefined)
     return { plan: await begunPlan(file, servers, saved, options), saved, isResumed: true };
   const fresh = servers.map(({ name, facts }) => ({
     destination: name,
@@ -91,7 +91,7 @@ export async function prepare(
     asOf: saved.backup.at,
     isDrill: options.drill === true,
     servers: restoreServers(saved.store, map),
-    volumes: restoreVolumes(saved.store, map, found),
+    volumes: restoreVolumes(saved.store, map, volumeSnapshots),
   };
   return { plan, saved, isResumed: false };
 }
@@ -106,18 +106,18 @@ async function begunPlan(
   const { drill = false } = options;
   const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
   const refusal = (server: Server, why: string): Error => server.failure(why, unchanged);
-  const foreign = (server: Server): Error =>
+  const foreignSwarmError = (server: Server): Error =>
     refusal(
       server,
       `it is in a swarm that this restore has not created. Use another server, or first run "${server.docker} swarm leave --force"`,
     );
   const managers: Server[] = [];
   for (const server of members) {
-    await untilUnlocked(server, saved).catch(() => Promise.reject(foreign(server)));
+    await untilUnlocked(server, saved).catch(() => Promise.reject(foreignSwarmError(server)));
     if ((await server.swarm()).ControlAvailable) managers.push(server);
   }
   const [manager] = managers;
-  if (manager === undefined) throw foreign(members[0] as Server);
+  if (manager === undefined) throw foreignSwarmError(members[0] as Server);
   const nodes = await waitFor(
     `the leader of ${manager.name}`,
     () => membersAt(manager.sendRequest).catch(() => undefined),
@@ -125,20 +125,26 @@ async function begunPlan(
   );
   const { RepositoryID, Plan } = await new Client(manager.host)
     .call('recovery.progress', {})
-    .catch(() => Promise.reject(foreign(manager)));
-  const leave = `first run "${manager.docker} swarm leave --force"`;
-  const live = 'it belongs to the real swarm: a drill needs spare servers';
-  if (RepositoryID !== file.repositoryId) throw foreign(manager);
+    .catch(() => Promise.reject(foreignSwarmError(manager)));
+  const leaveAdvice = `first run "${manager.docker} swarm leave --force"`;
+  const realSwarmText = 'it belongs to the real swarm: a drill needs spare servers';
+  if (RepositoryID !== file.repositoryId) throw foreignSwarmError(manager);
   // A swarm with this file's repository but without a restore plan is the original one.
   if (Plan === undefined)
-    throw refusal(manager, drill ? live : 'it belongs to the swarm of this file, which still runs');
+    throw refusal(
+      manager,
+      drill ? realSwarmText : 'it belongs to the swarm of this file, which still runs',
+    );
   const stranger = members.find(({ facts }) => !nodes.some(({ ID }) => ID === facts.nodeId));
-  if (stranger) throw foreign(stranger);
+  if (stranger) throw foreignSwarmError(stranger);
   if (Plan.isDrill !== drill)
-    throw refusal(manager, drill ? live : `it belongs to a drill: add --drill, or ${leave}`);
+    throw refusal(
+      manager,
+      drill ? realSwarmText : `it belongs to a drill: add --drill, or ${leaveAdvice}`,
+    );
   const times = [Plan.asOf, ...Plan.volumes.map(({ snapshot }) => snapshot?.at ?? 0)];
   if (Math.max(...times) > limitOf(options))
-    throw refusal(manager, `its restore began with later backups. To begin again, ${leave}`);
+    throw refusal(manager, `its restore began with later backups. To begin again, ${leaveAdvice}`);
   const names = Plan.servers.map(({ destination }) => destination);
   if (
     names.toSorted().join() !==
@@ -149,7 +155,7 @@ async function begunPlan(
   )
     throw refusal(
       manager,
-      `its restore began with the servers ${names.join(' ')}. Name the same ones, or ${leave} to begin again`,
+      `its restore began with the servers ${names.join(' ')}. Name the same ones, or ${leaveAdvice} to begin again`,
     );
   return Plan;
 }

@@ -123,11 +123,11 @@ export async function readVolumes(
   const turns = new Queue(sessionsMax);
   const open = (text: string, name: string) =>
     turns.run(() => new Repository(text, name, restic).open(scope));
-  const own = recoveryOf(store)?.settings.secret.toLowerCase();
+  const recoverySecretName = recoveryOf(store)?.settings.secret.toLowerCase();
   const list = async (volume: string): Promise<readonly FoundSnapshot[]> => {
     const secret = secretOfBackups(store, volume, '');
     const stored = await open(
-      secret.toLowerCase() === own ? settings : repositorySecret(store, secret).text,
+      secret.toLowerCase() === recoverySecretName ? settings : repositorySecret(store, secret).text,
       volume,
     );
     return completeSnapshots(stored)

@@ -33,7 +33,7 @@ const volumeRow = ({ name, destination, snapshot }: RestoreVolume): readonly str
   `on ${destination}`,
 ];
 
-const gapsOf = ({ store }: SavedState): readonly string[] =>
+const unbackedDataSection = ({ store }: SavedState): readonly string[] =>
   section(
     'Not in any backup:',
     columns(untrackedData(store).map(({ name, reason }) => [name, reason])),
@@ -88,7 +88,7 @@ export function planText(
     ...section('Images:', [...new Set(saved.images.map(({ name }) => name))]),
     ...section('Volumes:', columns(volumes.filter(({ snapshot }) => snapshot).map(volumeRow))),
     ...section('Volumes that cannot be restored, whose services will wait:', missing),
-    ...gapsOf(saved),
+    ...unbackedDataSection(saved),
     ...section('Warnings:', warningsOf(plan, servers, present)),
     '',
   ]);
@@ -209,7 +209,7 @@ export function resultText(
       'Left out of the drill:',
       omitted.map(({ name, problem }) => `${name}: ${problem}`),
     ),
-    ...gapsOf(saved),
+    ...unbackedDataSection(saved),
     ...section(
       `Change the DNS records${names} that point to the old servers (behind NAT, use the public addresses):`,
       plan.isDrill ? [] : columns(moves),

@@ -86,7 +86,7 @@ export async function restoreSwarm(
     for (const [server, node] of nodes) await record(server.name, node, founder.sendRequest);
     await founder.grantAccess().then(useContext);
   }
-  return step(founder, fill(nodes, prepared, options));
+  return step(founder, restoreAndStart(nodes, prepared, options));
 }
 
 /** Installs the servers, gives the first one the state, and joins the others. They stay paused, so that no task starts yet. */
@@ -97,7 +97,7 @@ async function formSwarm(
 ): Promise<ReadonlyMap<Server, Member>> {
   const { advertiseAddr = '', verbose } = options;
   const [founder] = servers as [Server];
-  const provide = async (server: Server): Promise<void> => {
+  const provision = async (server: Server): Promise<void> => {
     const isNew = server.facts.nodeId === undefined;
     await server.ensureInstalled(verbose);
     // an earlier run may still be restoring volumes on a member, which a restart would interrupt
@@ -108,7 +108,7 @@ async function formSwarm(
     // An earlier run may have installed an older version.
     if (!isNew) await requireServiceHealth(new Client(founder.host).call);
   };
-  await Promise.all(servers.map((server) => step(server, provide(server))));
+  await Promise.all(servers.map((server) => step(server, provision(server))));
   const nodes = new Map<Server, Member>();
   for (const [i, server] of servers.entries()) {
     const enter = async (): Promise<Member> => {
@@ -125,7 +125,7 @@ async function formSwarm(
 }
 
 /** Restores the images and volumes, lets the tasks start, and waits for them. */
-async function fill(
+async function restoreAndStart(
   nodes: ReadonlyMap<Server, Member>,
   { plan, saved }: Prepared,
   { overwrite, before }: RestoreOptions,

@@ -54,7 +54,7 @@ export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFi
 /** Makes natswarm serve Docker's socket, and moves the engine to another one. Undoes that if a step fails or `scope` aborts. */
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   requireValidDaemonConfig(machine);
-  const isRunning = await runs(machine, 'natswarm.service');
+  const wasDaemonRunning = await runs(machine, 'natswarm.service');
   if (isTaken(machine)) {
     if (await resume(machine)) return machine.printLine(`natswarm already serves ${dockerSocket}.`);
     machine.printLine('An earlier attempt was interrupted: the engine is moved back first.');
@@ -70,7 +70,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
     ...moveEngine(engine),
     { path: settingsFile, text: withEngine(machine.read(settingsFile)) },
   ];
-  const holders = await prepareRestart(machine, dockerSocket);
+  const restartCommands = await prepareRestart(machine, dockerSocket);
   try {
     for (const { path, text } of changes) machine.write(path, text);
   } catch (error) {
@@ -84,15 +84,15 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
     machine.printLine(
       `This failed: ${errorText(error)}\nMoving the engine back to ${dockerSocket}.`,
     );
-    await moveBack(machine, isRunning);
-    warnOfSocketMounts(machine, holders);
+    await moveBack(machine, wasDaemonRunning);
+    warnOfSocketMounts(machine, restartCommands);
     throw new Error(`the engine was moved back to ${dockerSocket}`, { cause: error });
   }
   machine.printLine(
     `natswarm serves ${dockerSocket}: the docker command and containers that mount it see the swarm.\n` +
       `The engine itself is at ${movedSocket}. To undo this: natswarm install --return-socket`,
   );
-  warnOfSocketMounts(machine, holders);
+  warnOfSocketMounts(machine, restartCommands);
 }
 
 /** Starts a socket unit that was only stopped. Returns false if the move is incomplete. */
@@ -114,13 +114,14 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
     return machine.printLine(`The engine already serves ${dockerSocket}; nothing to return.`);
   await requireValidEngineConfig(machine);
   const socket = await engineSocket(machine);
-  const holders = socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
+  const restartCommands =
+    socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
   await moveBack(machine, await runs(machine, 'natswarm.service'));
   machine.printLine(`The engine is at ${dockerSocket} again.`);
   const problem = daemonConfigProblem(machine);
   if (problem !== undefined)
     machine.printLine(`Warning: natswarm cannot start until you correct its ${problem}`);
-  warnOfSocketMounts(machine, holders);
+  warnOfSocketMounts(machine, restartCommands);
 }
 
 /** Returns the socket that the engine listens on, or undefined if it is stopped. After an interrupted move, it can be either one. */
@@ -224,7 +225,7 @@ async function startOwnSocket(machine: ServiceMachine): Promise<void> {
 }
 
 /** Moves the engine back to Docker's socket. It stops everything that clients could start again in between. */
-async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<void> {
+async function moveBack(machine: ServiceMachine, wasDaemonRunning: boolean): Promise<void> {
   const engine = await engineUnits(machine);
   // By default, the daemon would stop with its socket, and containers would have no DNS while the engine restarts.
   await machine.systemctl('disable', '--now', ownUnit, '--job-mode=ignore-requirements');
@@ -234,7 +235,7 @@ async function moveBack(machine: ServiceMachine, isRunning: boolean): Promise<vo
   await restartEngine(machine, engine, 'restart', dockerSocket);
   // Writing '' removes a file, here the stale socket.
   machine.write(movedSocket, '');
-  await machine.systemctl(isRunning ? 'restart' : 'stop', 'natswarm.service');
+  await machine.systemctl(wasDaemonRunning ? 'restart' : 'stop', 'natswarm.service');
   machine.write(unitFile, '');
   await machine.systemctl('daemon-reload');
 }

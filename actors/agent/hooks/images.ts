@@ -58,9 +58,12 @@ export class ImagesHook implements TaskHook {
     { node, pull }: PullingHost,
     scope: AbortSignal,
   ): Promise<LocatedImage | undefined> {
-    const { Image: image, LocalImages: all = [] } = task.spec.ContainerSpec;
-    const own = platformName({ os: node.Platform.OS, architecture: node.Platform.Architecture });
-    const pins = all.filter(({ platform }) => platform === own);
+    const { Image: image, LocalImages: allPins = [] } = task.spec.ContainerSpec;
+    const ownPlatform = platformName({
+      os: node.Platform.OS,
+      architecture: node.Platform.Architecture,
+    });
+    const pins = allPins.filter(({ platform }) => platform === ownPlatform);
     if (pins[0] === undefined) return undefined;
     const remedy =
       task.serviceLabels[dispatchLabels.template] === undefined
@@ -115,17 +118,17 @@ export class ImagesHook implements TaskHook {
   /** Fetches the task's image from other nodes. */
   async #fetch(
     task: Task,
-    first: readonly ImageSource[],
+    initialSources: readonly ImageSource[],
     scope: AbortSignal,
   ): Promise<FetchResult> {
     const { clock, note } = this.#ports;
     const { Image: image } = task.spec.ContainerSpec;
-    let known = first;
+    let latestSources = initialSources;
     // The transfer refreshes its sources periodically. They are limited to the builds that the first ones have.
     const sources = async (): Promise<readonly ImageSource[]> => {
-      const found = await this.#search(task, first);
-      if (found.sources.length > 0) known = found.sources;
-      return known;
+      const found = await this.#search(task, initialSources);
+      if (found.sources.length > 0) latestSources = found.sources;
+      return latestSources;
     };
     let notedAt = Number.NEGATIVE_INFINITY;
     const onProgress = ({ from, percent }: ImageProgress): void => {

@@ -52,8 +52,8 @@ export class LocalNetworksHook implements TaskHook {
 
   /** Removes the networks that no task uses any longer. If some cannot be removed, the next task's removal tries again. */
   async removed(taskId: string): Promise<void> {
-    const isUser = this.#used.delete(taskId);
-    if (!isUser && !this.#mayHaveLeftovers) return;
+    const usedLocalNetworks = this.#used.delete(taskId);
+    if (!usedLocalNetworks && !this.#mayHaveLeftovers) return;
     this.#mayHaveLeftovers = true; // until the engine has removed them
     this.#mayHaveLeftovers = !(await this.#engine.removeUnused((id) =>
       [...this.#used.values()].some((ids) => ids.includes(id)),

@@ -28,7 +28,7 @@ export class ProxyHook implements TaskHook {
   readonly #load: () => Promise<ProxyHost>;
   #host: Promise<ProxyHost> | undefined;
   /** IDs of this node's proxy tasks. */
-  readonly #tasks = new Set<string>();
+  readonly #proxyTaskIds = new Set<string>();
   /** The check loops of running proxies, by task ID. */
   readonly #checks = new Map<string, AbortController>();
   readonly #changes = new ChangeSignal();
@@ -36,7 +36,7 @@ export class ProxyHook implements TaskHook {
   readonly #writes = new Rounds(async () => {
     const [host, config] = [await this.host(), this.#config];
     if (config === undefined) return;
-    await host.write([...this.#tasks], config);
+    await host.write([...this.#proxyTaskIds], config);
     this.#written = config.sites;
     this.#changes.notify();
   });
@@ -76,12 +76,12 @@ export class ProxyHook implements TaskHook {
   }
 
   async starting({ id }: Task): Promise<void> {
-    if (this.#tasks.has(id)) await this.#listen();
+    if (this.#proxyTaskIds.has(id)) await this.#listen();
   }
 
   /** Starts the checks again, because the leader may have lost their results. */
   async started({ id }: Task): Promise<void> {
-    if (!this.#tasks.has(id)) return;
+    if (!this.#proxyTaskIds.has(id)) return;
     const scope = new AbortController();
     this.#checks.get(id)?.abort();
     this.#checks.set(id, scope);
@@ -95,7 +95,7 @@ export class ProxyHook implements TaskHook {
   }
 
   async removed(taskId: string): Promise<void> {
-    this.#tasks.delete(taskId);
+    this.#proxyTaskIds.delete(taskId);
     this.#checks.get(taskId)?.abort();
     this.#checks.delete(taskId);
   }
@@ -108,8 +108,8 @@ export class ProxyHook implements TaskHook {
   async run(scope: AbortSignal): Promise<void> {
     const { clock, log } = this.#ports;
     while (!scope.aborted) {
-      if (this.#tasks.size === 0) await this.#changes.next(scope);
-      while (this.#tasks.size > 0 && !scope.aborted)
+      if (this.#proxyTaskIds.size === 0) await this.#changes.next(scope);
+      while (this.#proxyTaskIds.size > 0 && !scope.aborted)
         await this.#poll(scope).catch(async (error: unknown) => {
           log('proxy_not_configured', { error: shortErrorText(error) }, 'warn');
           this.#position = initialPosition;
@@ -163,7 +163,7 @@ export class ProxyHook implements TaskHook {
   }
 
   #add(taskId: string): void {
-    this.#tasks.add(taskId);
+    this.#proxyTaskIds.add(taskId);
     this.#changes.notify();
   }
 

@@ -84,15 +84,17 @@ export class OwnAlerts {
     const found = clusterProblems(known, wallNow()).filter(
       ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
     );
-    const isSent = ({ kind }: Found): boolean =>
+    const isAlreadyOpen = ({ kind }: Found): boolean =>
       this.#state.open.some((alert) => alert.kind === kind);
     // All managers see a swarm-wide problem, so only one reports it. A manager that has the alert open keeps it until it is resolved.
-    const isFirst = found.some(isOfSwarm) && (await this.#hasLowestReachableId());
+    const isReportingManager = found.some(isOfSwarm) && (await this.#hasLowestReachableId());
     const host = hostOfNode(view, nodeId);
     return found
       .flatMap((one) => {
         if (!isOfSwarm(one)) return { ...one, name: `Manager ${host}` };
-        return isFirst || isSent(one) ? { ...one, why: `${one.why} Reported by ${host}.` } : [];
+        return isReportingManager || isAlreadyOpen(one)
+          ? { ...one, why: `${one.why} Reported by ${host}.` }
+          : [];
       })
       .map((one) => withDefaults(view, one));
   }

@@ -29,7 +29,7 @@ export function sendDue(
   view: View,
   { targets, open }: AlertState,
   now: number,
-  isBeatDue = false,
+  isHeartbeatDue = false,
 ): Promise<readonly Sent[]> {
   const { id = '', spec } = view.cluster() ?? {};
   const swarm = { id, name: swarmNameIn(spec?.Labels ?? {}) ?? `swarm ${id.slice(0, 6)}` };
@@ -54,7 +54,7 @@ export function sendDue(
   };
   return Promise.all(
     targets.flatMap((target) => {
-      const message = messageFor(target, open, now, isBeatDue);
+      const message = messageFor(target, open, now, isHeartbeatDue);
       return message ? send(target, message) : [];
     }),
   );

@@ -82,11 +82,11 @@ export class LeaderCommands {
     const sender = senderIn(body);
     const helpers = { newJoinToken, newUnlockKey, random, nextRun, sha256, sender: sender?.by };
     // This context serves only the dry run that collects the requests to external CAs, so it needs no real IDs.
-    const context = { ...helpers, now: committer.now(), newId: () => '' };
+    const dryRunContext = { ...helpers, now: committer.now(), newId: () => '' };
     const ca = caCommands.has(name)
-      ? await this.#ports.ca?.inquire(command, body, context)
+      ? await this.#ports.ca?.inquire(command, body, dryRunContext)
       : undefined;
-    if (name === 'secret.create') await this.#findDriver(body);
+    if (name === 'secret.create') await this.#checkSecretDriver(body);
     const networkPlugin = name === 'network.create' ? await this.#networkPlugin(body) : undefined;
     const cause = sender && { command: name, ...sender };
     const decide: DecideCommand = (view, ctx) =>
@@ -136,7 +136,7 @@ export class LeaderCommands {
   }
 
   /** Rejects a new secret whose driver the leader cannot find, as Swarm does. */
-  async #findDriver(input: unknown): Promise<void> {
+  async #checkSecretDriver(input: unknown): Promise<void> {
     const { spec, apiVersion } = readBody('secret.create', specFields, input);
     const { Driver } = dependencySpecFrom('secret', spec, apiVersion);
     if (Driver !== undefined) await this.#ports.secretDrivers?.check(Driver.Name);

@@ -48,7 +48,7 @@ export interface CommitterPorts extends Pick<Runtime, 'clock' | 'wallNow' | 'new
 }
 
 /** A proposal whose caller waits for its outcome. With `always`, it gets a record even if it changes nothing. */
-interface Waiting {
+interface QueuedProposal {
   readonly decide: Decide<unknown>;
   readonly always: boolean;
   readonly resolve: (committed: Committed<unknown>) => void;
@@ -60,8 +60,8 @@ interface Waiting {
 /** `lost`: certainly not in the log. `unknown`: not seen in the log, but it may still arrive. */
 type WriteResult = 'written' | 'lost' | 'unknown';
 type ProposalResponse =
-  | { readonly waiting: Waiting; readonly result: unknown }
-  | { readonly waiting: Waiting; readonly error: unknown };
+  | { readonly waiting: QueuedProposal; readonly result: unknown }
+  | { readonly waiting: QueuedProposal; readonly error: unknown };
 
 /** The content of one record, and the results to return to the callers when it is in the log. */
 interface Decided {
@@ -86,22 +86,22 @@ export class Committer {
   readonly #ports: CommitterPorts;
   /** Returns the log's time, which decisions use, ms. */
   readonly now: () => number;
-  #queue: Waiting[] = [];
+  #queue: QueuedProposal[] = [];
   /** Proposals with `canWait` that wait to share a record with other proposals. */
-  readonly #piggybacking: Waiting[] = [];
+  readonly #piggybacking: QueuedProposal[] = [];
   /** Until when proposals with `canWait` wait for another proposal's record, on the clock, ms. */
-  #busyUntil = 0;
+  #piggybackUntil = 0;
   /** The committed state plus the decisions of the record being written. */
   #draft: Store;
   #epoch: number;
   /** The index of the last committed record that the draft contains. */
-  #end: number;
+  #draftIndex: number;
   #running = false;
   /** Resolves when no record is in flight any longer. */
   #run: Promise<void> = Promise.resolve();
   /** Whether new proposals are refused. */
   #isFinishing = false;
-  #stopped: Fault | undefined;
+  #stopFault: Fault | undefined;
   /** Until when a deposed leader searches the log for its record in flight. It does not write the record again. */
   #searchUntil = Number.NEGATIVE_INFINITY;
 
@@ -110,7 +110,7 @@ export class Committer {
     this.now = logClock(ports, ports.replica.at);
     this.#draft = ports.replica.store.clone();
     this.#epoch = ports.replica.epoch;
-    this.#end = ports.replica.store.index;
+    this.#draftIndex = ports.replica.store.index;
     readings.commandsQueued.from(() => this.#queue.length);
   }
 
@@ -121,7 +121,7 @@ export class Committer {
   /** Reports whether a condition is true whatever becomes of the record in flight. Returns false if only a record could prove that. */
   isCertain(holds: (view: View) => boolean): boolean {
     const { replica, generation, isNewest } = this.#ports;
-    if (this.#stopped !== undefined || this.#isFinishing || !isNewest()) return false;
+    if (this.#stopFault !== undefined || this.#isFinishing || !isNewest()) return false;
     return !isClosed(replica.store, generation) && holds(replica.store) && holds(this.#draft);
   }
 
@@ -136,7 +136,7 @@ export class Committer {
    * @param always writes a record even without changes
    */
   propose<T>(decide: Decide<T>, origin: Origin = {}, always = false): Promise<Committed<T>> {
-    if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
+    if (this.#stopFault !== undefined) return Promise.reject(this.#stopFault);
     if (this.#isFinishing) return Promise.reject(noLeader());
     if (this.#queue.length + this.#piggybacking.length >= limits.commandsQueuedMax)
       return Promise.reject(
@@ -145,8 +145,8 @@ export class Committer {
     return new Promise<Committed<T>>((resolve, reject) => {
       const { clock } = this.#ports;
       const deadline = clock.now() + queueTimeoutMs;
-      const waiting = { decide, always, resolve, reject, deadline, origin } as Waiting;
-      const waitMs = origin.canWait ? this.#busyUntil - clock.now() : 0;
+      const waiting = { decide, always, resolve, reject, deadline, origin } as QueuedProposal;
+      const waitMs = origin.canWait ? this.#piggybackUntil - clock.now() : 0;
       if (waitMs <= 0) return this.#enqueue([waiting]);
       if (this.#piggybacking.push(waiting) === 1)
         clock.setTimeout(
@@ -156,7 +156,7 @@ export class Committer {
     });
   }
 
-  #enqueue(proposals: readonly Waiting[]): void {
+  #enqueue(proposals: readonly QueuedProposal[]): void {
     this.#queue.push(...proposals);
     if (!this.#running) this.#run = this.#commitAll().catch(this.#ports.onCrash);
   }
@@ -176,14 +176,14 @@ export class Committer {
 
   /** Stops accepting proposals. Unlike with `stop`, those in the record in flight still get their outcome, if it can be found. */
   retire(): void {
-    if (this.#stopped !== undefined) return;
+    if (this.#stopFault !== undefined) return;
     this.#searchUntil = this.#ports.clock.now() + outcomeSearchMs;
     this.#refuseAll();
   }
 
   #refuseAll(): void {
-    this.#stopped ??= noLeader();
-    this.#refuseWaiting(this.#stopped);
+    this.#stopFault ??= noLeader();
+    this.#refuseWaiting(this.#stopFault);
   }
 
   #refuseWaiting(fault: Fault): void {
@@ -194,7 +194,7 @@ export class Committer {
   async #commitAll(): Promise<void> {
     this.#running = true;
     try {
-      while (this.#queue.length > 0 && this.#stopped === undefined) {
+      while (this.#queue.length > 0 && this.#stopFault === undefined) {
         // The log is closed when a new one, the next generation, replaces it. Records appended after that would not count.
         if (isClosed(this.#ports.replica.store, this.#ports.generation)) return this.#depose();
         await this.#commitBatch();
@@ -210,7 +210,10 @@ export class Committer {
   async #commitBatch(): Promise<void> {
     const { replica } = this.#ports;
     const index = replica.store.index + 1;
-    assert(this.#end === index - 1, `record ${index - 1} is of another writer than this leader`);
+    assert(
+      this.#draftIndex === index - 1,
+      `record ${index - 1} is of another writer than this leader`,
+    );
     // The log's time never goes backwards.
     const at = Math.max(replica.at, this.now());
     const decided = this.#decide(index, at);
@@ -238,7 +241,7 @@ export class Committer {
       at,
       prev: replica.hash,
       changes,
-      ...doneIn(responses),
+      ...forwardedResultsIn(responses),
       ...(causes.length > 0 && { causes }),
       ...(traces.length > 0 && { traces }),
     };
@@ -248,8 +251,8 @@ export class Committer {
       this.#write(index, data),
     );
     for (const span of spans) span?.end(writeResult === 'written' ? undefined : writeResult);
-    if (writeResult === 'written' && this.#stopped === undefined) {
-      this.#end = index;
+    if (writeResult === 'written' && this.#stopFault === undefined) {
+      this.#draftIndex = index;
       replica.commit({ seq: index, data }, entry);
       return this.#settle(responses, index);
     }
@@ -283,7 +286,7 @@ export class Committer {
     };
     let freeBytes: number = limits.transactionBytesMax;
     while (this.#queue.length > 0 && changes.length < limits.transactionChangesMax) {
-      const waiting = this.#queue[0] as Waiting;
+      const waiting = this.#queue[0] as QueuedProposal;
       try {
         const decided = waiting.decide(this.#draft, ctx);
         // Applied to every decision that may describe a node, so that no two nodes get the same name.
@@ -310,7 +313,7 @@ export class Committer {
       this.#queue.shift();
       // Once a regular proposal is part of a record with changes, those that wait to share a record join it.
       if (changes.length === 0 || waiting.origin.canWait) continue;
-      this.#busyUntil = this.#ports.clock.now() + piggybackWaitMs;
+      this.#piggybackUntil = this.#ports.clock.now() + piggybackWaitMs;
       this.#queue.push(...this.#piggybacking.splice(0));
     }
     return { responses, changes, packed, causes, traces };
@@ -334,14 +337,14 @@ export class Committer {
     const { stateLog, clock, commitTimeoutMs } = this.#ports;
     const began = clock.now();
     for (;;) {
-      if (this.#stopped === undefined) {
+      if (this.#stopFault === undefined) {
         const outcome = await stateLog.append(index - 1, data);
         if (outcome.kind === 'committed') return 'written';
       }
       const found = await this.#find(index, data);
       if (found === 'lost') this.#depose();
       if (found !== 'unknown') return found;
-      if (this.#stopped !== undefined && clock.now() >= this.#searchUntil) return 'unknown';
+      if (this.#stopFault !== undefined && clock.now() >= this.#searchUntil) return 'unknown';
       if (clock.now() - began >= commitTimeoutMs()) this.#depose();
       this.#refuseOverdue();
       await new Promise<void>((resolve) => {
@@ -364,7 +367,7 @@ export class Committer {
   }
 
   #depose(): void {
-    if (this.#stopped !== undefined) return;
+    if (this.#stopFault !== undefined) return;
     this.retire();
     this.#ports.onDeposed();
   }
@@ -389,7 +392,9 @@ export class Committer {
 }
 
 /** Returns the results of forwarded commands, which the record carries so that their senders can learn the outcome. */
-function doneIn(responses: readonly ProposalResponse[]): { done?: readonly DoneCommand[] } {
+function forwardedResultsIn(responses: readonly ProposalResponse[]): {
+  done?: readonly DoneCommand[];
+} {
   const done = responses.flatMap((response) =>
     'result' in response && response.waiting.origin.id !== undefined
       ? [{ id: response.waiting.origin.id, result: response.result }]

@@ -54,12 +54,12 @@ function candidates(
   logLeader: string | undefined,
 ): readonly string[] {
   const since = clock.now() - 3 * termMs.heartbeatEvery;
-  const heardAt = (id: string): number => acknowledgedAt(id) ?? Number.NEGATIVE_INFINITY;
+  const lastAckAt = (id: string): number => acknowledgedAt(id) ?? Number.NEGATIVE_INFINITY;
   return managers()
     .filter(
-      (id) => id !== nodeId && heardAt(id) >= since && !shouldYieldLeadership(replica.store, id),
+      (id) => id !== nodeId && lastAckAt(id) >= since && !shouldYieldLeadership(replica.store, id),
     )
     .toSorted(
-      (a, b) => Number(a === logLeader) - Number(b === logLeader) || heardAt(b) - heardAt(a),
+      (a, b) => Number(a === logLeader) - Number(b === logLeader) || lastAckAt(b) - lastAckAt(a),
     );
 }

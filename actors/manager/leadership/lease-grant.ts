@@ -15,7 +15,7 @@ export class LeaseGrant {
   #epoch = 0;
   #nodeId = '';
   /** When the leader's silence began: at its last heartbeat, or at this manager's start. `never` after the leader has stepped down. */
-  #lastAt: number;
+  #silentSince: number;
   /** When a leader was heard last, also if it has stepped down since. */
   #heardAt = never;
   /** The last grant: when it was given, and to which epoch and leader. */
@@ -28,7 +28,7 @@ export class LeaseGrant {
   /** All times in this class are ms on the monotonic clock. */
   constructor(generation: number, now: number, noGrantSince = now) {
     this.#generation = generation;
-    this.#lastAt = now;
+    this.#silentSince = now;
     this.#grantedAt = noGrantSince;
     this.#grantsFrom = noGrantSince + termMs.grantGap;
   }
@@ -49,7 +49,7 @@ export class LeaseGrant {
    */
   onHeartbeat(heartbeat: LeaderHeartbeat, logEpoch: number, now: number): boolean {
     if (!this.#acceptEpoch(heartbeat, logEpoch)) return false;
-    this.#lastAt = now;
+    this.#silentSince = now;
     this.#heardAt = now;
     if (now < this.#grantsFrom) return false;
     this.#grantedAt = now;
@@ -75,13 +75,13 @@ export class LeaseGrant {
     }
     if (!this.#acceptEpoch(abdication, logEpoch)) return false;
     this.#nodeId = '';
-    this.#lastAt = never;
+    this.#silentSince = never;
     return true;
   }
 
   /** Reports whether no heartbeat has arrived for as long as a lease may last. */
   isSilent(now: number): boolean {
-    return now - this.#lastAt >= termMs.grantGap;
+    return now - this.#silentSince >= termMs.grantGap;
   }
 
   /** Reports whether a leader was heard within the time that an election takes. */
@@ -91,12 +91,12 @@ export class LeaseGrant {
 
   /** Returns the time since the last heartbeat, or since this manager began, ms. */
   silenceMs(now: number): number {
-    return now - this.#lastAt;
+    return now - this.#silentSince;
   }
 
   /** Returns the leader whose heartbeats arrive, or '' for none. */
   leader(now: number): string {
-    return now - this.#lastAt < termMs.silence + termMs.silenceJitter ? this.#nodeId : '';
+    return now - this.#silentSince < termMs.silence + termMs.silenceJitter ? this.#nodeId : '';
   }
 
   /** Records the newest epoch and its leader. Returns false for a message of an older epoch or of another leader. */

@@ -63,9 +63,9 @@ const heartbeats = (ports: LeaseMachinePorts) =>
       clock.clearTimeout(timer);
     };
     const checkLease = (): void => {
-      const before = held;
+      const wasHeld = held;
       held = holdsLease(ports, input);
-      if (held !== before) sendBack({ type: held ? 'acquired' : 'lost' });
+      if (held !== wasHeld) sendBack({ type: held ? 'acquired' : 'lost' });
     };
     const sendHeartbeat = async (manager: string): Promise<void> => {
       const at = clock.now();

@@ -37,7 +37,7 @@ export class FollowedLog {
   readonly #reads = new Set<LogRead>();
   #read: LogRead;
   /** Set while the read delivers lines that reopening the log cannot return. */
-  #span: DeletedSpan | undefined;
+  #deletedSpan: DeletedSpan | undefined;
   /** After a notice, only confirmed gaps are reported until the reader is back at stored lines. */
   #hasWarned = false;
 
@@ -52,7 +52,7 @@ export class FollowedLog {
       for (;;) {
         const { done, value } = await this.#read.items.next();
         if (done) return;
-        if (isLines(value)) yield* this.#pass(value);
+        if (isLines(value)) yield* this.#yieldBatch(value);
         else yield value;
       }
     } finally {
@@ -61,11 +61,11 @@ export class FollowedLog {
   }
 
   /** Yields a batch's lines, and checks each suspected gap before it continues. */
-  async *#pass(batch: readonly LogChunk[]): AsyncGenerator<LogItem, void> {
+  async *#yieldBatch(batch: readonly LogChunk[]): AsyncGenerator<LogItem, void> {
     for (let unread = batch, isChecked = false; unread.length > 0; isChecked = true) {
       const { lines, rest } = this.#takeUntilSuspect(unread, isChecked);
       if (lines.length > 0) yield lines;
-      unread = rest.length === 0 ? rest : yield* this.#bridge(rest);
+      unread = rest.length === 0 ? rest : yield* this.#resolveGap(rest);
     }
   }
 
@@ -86,7 +86,7 @@ export class FollowedLog {
       if (text?.startsWith(millisecond) === false)
         [millisecond, time] = [text.slice(0, 23), Date.parse(text)];
       const needsCheck = at > 0 || !isChecked;
-      const endsSpan = this.#span !== undefined && time >= this.#span.until;
+      const endsSpan = this.#deletedSpan !== undefined && time >= this.#deletedSpan.until;
       if (needsCheck && (endsSpan || this.#backlog.maySkipTo(time, delivery)))
         return { lines, rest: batch.slice(at) };
       const line = this.#position.take(chunk, text);
@@ -98,40 +98,40 @@ export class FollowedLog {
   }
 
   /** Returns the lines with which the log continues: those of a new read, or else `rest`. Yields a notice if lines before them are gone. */
-  async *#bridge(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
+  async *#resolveGap(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
     const { lastTime } = this.#backlog;
-    const next = firstTimeOf(rest);
+    const nextLineTime = firstTimeOf(rest);
     const pause = {
       after: lastTime,
-      ms: next - lastTime,
-      fitsFile: this.#backlog.fitsFileBefore(next),
+      ms: nextLineTime - lastTime,
+      fitsFile: this.#backlog.fitsFileBefore(nextLineTime),
     };
     // These lines are already known to be deleted, so reopening cannot help. The pause is only remembered as a possible gap.
-    const span = this.#span;
-    if (span && next < span.until) {
+    const span = this.#deletedSpan;
+    if (span && nextLineTime < span.until) {
       span.add(pause);
       return rest;
     }
     const reopened = yield* this.#reopen();
-    const from = reopened ? firstTimeOf(reopened.lines) : next;
+    const reopenedTime = reopened ? firstTimeOf(reopened.lines) : nextLineTime;
     // The reopened log begins after the next line, so that line's file is deleted, and only the current read still has it.
-    const isDeleted = from > next;
+    const isDeleted = reopenedTime > nextLineTime;
     // The oldest line that was stored when the span began is before both reads, so it is certainly lost.
-    const isPassedOver = span !== undefined && span.until < Math.min(from, next);
+    const isPassedOver = span !== undefined && span.until < Math.min(reopenedTime, nextLineTime);
     // Whether the pause before the reopened log's first line is long enough for the task to have filled a whole log file.
-    const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(from);
+    const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(reopenedTime);
     // A read that arrives at the oldest stored line may have skipped to it, but the rotation itself causes a pause too.
     const guess = fitsFile ? pause : span?.likelyGap(isDeleted);
-    if (isPassedOver || (fitsFile && from < next)) yield { deletedAfter: lastTime };
+    if (isPassedOver || (fitsFile && reopenedTime < nextLineTime)) yield { deletedAfter: lastTime };
     else if (guess && !this.#hasWarned) yield { deletedAfter: guess.after, isGuess: true };
     this.#hasWarned = isDeleted && (this.#hasWarned || isPassedOver || guess !== undefined);
     // A log that cannot be reopened is not tried again for the lines that exist by now.
-    const until = reopened ? from : this.#read.delivery.sentAt;
-    this.#span = until > next ? new DeletedSpan(until) : undefined;
-    if (isDeleted && !isPassedOver) this.#span?.add(pause);
+    const until = reopened ? reopenedTime : this.#read.delivery.sentAt;
+    this.#deletedSpan = until > nextLineTime ? new DeletedSpan(until) : undefined;
+    if (isDeleted && !isPassedOver) this.#deletedSpan?.add(pause);
     if (reopened === undefined) return rest;
     // Switch to the new read only if it has lines that the current one has skipped.
-    if (from >= next) {
+    if (reopenedTime >= nextLineTime) {
       await this.#close(reopened.read);
       return rest;
     }

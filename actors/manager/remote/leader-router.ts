@@ -31,7 +31,7 @@ export const leaderWaitMs = 5_000;
 const commandTimeoutMs = 10_000;
 const indexTimeoutMs = 1_000;
 /** Time limit for a command on this manager, ms: as long as Swarm's. A full disk may take the record much later. */
-const ownTimeoutMs = 20_000;
+const localCommandTimeoutMs = 20_000;
 /** How long this manager's copy may take to catch up with the leader, ms. */
 const catchUpMs = 5_000;
 /** Interval between checks for a leader while no notice of one arrives. */
@@ -85,7 +85,7 @@ export class LeaderRouter<Leader extends Serving> {
   #withTimeout<T>(work: Promise<T>): Promise<T> {
     const { clock } = this.#ports;
     return new Promise((resolve, reject) => {
-      const timer = clock.setTimeout(() => reject(noResponse()), ownTimeoutMs);
+      const timer = clock.setTimeout(() => reject(noResponse()), localCommandTimeoutMs);
       work.then(resolve, reject).finally(() => clock.clearTimeout(timer));
     });
   }

@@ -43,7 +43,7 @@ export class PendingForwards {
   constructor(ports: PendingForwardsPorts) {
     this.#ports = ports;
     const { replica } = ports;
-    replica.watch((_, entry) => this.#read(entry, replica.store.index));
+    replica.watch((_, entry) => this.#onRecord(entry, replica.store.index));
   }
 
   /**
@@ -79,7 +79,7 @@ export class PendingForwards {
   }
 
   /** Notes the results of the forwarded commands that a record names (`done`), and settles all commands that went to an older epoch. */
-  #read({ epoch, done }: LogEntry, index: number): void {
+  #onRecord({ epoch, done }: LogEntry, index: number): void {
     for (const { id, result } of done ?? []) {
       const forward = this.#open.get(id);
       if (forward === undefined) continue;

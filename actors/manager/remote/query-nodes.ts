@@ -21,7 +21,7 @@ export async function queryNodes<N, A>(
   { isUrgent = false, known = 0, stragglerMs = 250 }: QueryOptions = {},
 ): Promise<readonly A[]> {
   const found: A[] = [];
-  const turns = new Queue(limits.imageNodesQueriedMax);
+  const queue = new Queue(limits.imageNodesQueriedMax);
   const end = new AbortController();
   const beganAt = clock.now();
   let timer = clock.setTimeout(() => end.abort(), limits.imageSearchMs);
@@ -35,7 +35,7 @@ export async function queryNodes<N, A>(
   };
   if (isUrgent && left <= half) hurry();
   const queries = nodes.map((node) =>
-    turns.run(async () => {
+    queue.run(async () => {
       if (end.signal.aborted) return;
       const response = await query(node);
       if (response !== undefined) found.push(response);

@@ -6,7 +6,7 @@ export class JournalWriter {
   readonly #journal: Journal;
   #isBehind = false;
   /** Records appended while a checkpoint is being written. */
-  #since: LogRecord[] | undefined;
+  #buffered: LogRecord[] | undefined;
 
   constructor(journal: Journal) {
     this.#journal = journal;
@@ -33,21 +33,21 @@ export class JournalWriter {
 
   /** Writes a checkpoint, which must contain all records appended so far. If the journal was behind, appending then resumes. */
   async checkpoint(checkpoint: Checkpoint): Promise<void> {
-    if (this.#isBehind) this.#since = [];
+    if (this.#isBehind) this.#buffered = [];
     try {
       await this.#journal.checkpoint(checkpoint);
-      const since = this.#since;
-      if (since === undefined) return;
+      const buffered = this.#buffered;
+      if (buffered === undefined) return;
       this.#isBehind = false;
-      for (const record of since) this.append(record);
+      for (const record of buffered) this.append(record);
     } finally {
-      this.#since = undefined;
+      this.#buffered = undefined;
     }
   }
 
   /** Buffers a record while a checkpoint is being written. If there are too many, they are left to the next checkpoint. */
   #buffer(record: LogRecord): void {
-    this.#since?.push(record);
-    if ((this.#since?.length ?? 0) > limits.checkpointEveryRecords) this.#since = undefined;
+    this.#buffered?.push(record);
+    if ((this.#buffered?.length ?? 0) > limits.checkpointEveryRecords) this.#buffered = undefined;
   }
 }

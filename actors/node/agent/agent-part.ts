@@ -162,8 +162,8 @@ function shareImages(
   const changed = (): void => handler.changed();
   bus.onConnection(changed);
   const imageParts = {
-    'image-server': asyncChild((own) => images.serve(own)),
-    'image-watcher': asyncChild((own) => images.watch(changed, own)),
+    'image-server': asyncChild((childScope) => images.serve(childScope)),
+    'image-watcher': asyncChild((childScope) => images.watch(changed, childScope)),
   };
   const handle: ImageHandler['handle'] = (message) =>
     (prefetchRequestFrom(message.body) ? prefetcher : handler).handle(message);
@@ -228,7 +228,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   const prober =
     ports.probe && new ProbeHandler(ports.probe, netplane, meterOf(options, agent, scope));
   background(publishLoad(ports, { bus, nodeId, clock }, scope), report, 'load_not_known');
-  const ends = [
+  const unsubscribes = [
     bus.subscribe(subjects.node(nodeId, 'membership'), ({ body }) => {
       const notice = membershipFrom(body);
       if (notice === undefined || isNewer(files.terms.load(), notice)) return;
@@ -245,7 +245,7 @@ export async function runAgent(options: AgentPartOptions, scope: AbortSignal): P
   } finally {
     onAgent(undefined);
     emit({ type: 'part.status', status: { hasSession: false } });
-    for (const end of ends) end?.();
+    for (const end of unsubscribes) end?.();
     await agent.stop();
     await Promise.all([bus.close(), images?.close()]);
   }

@@ -43,7 +43,7 @@ type Follower = Pick<
   };
 };
 
-interface Found {
+interface ReceivedOffer {
   readonly addr: string;
   readonly offer: LogOffer;
 }
@@ -80,7 +80,7 @@ export class LogFollower {
       if (own.membership !== membership) continue;
       const [best] = found;
       if (best !== undefined) {
-        if (best.offer.generation !== membership.generation) return this.#take(best.offer);
+        if (best.offer.generation !== membership.generation) return this.#acceptOffer(best.offer);
         files.writePeers(best.offer.peers);
         for (const other of found)
           if (other.offer.generation === membership.generation)
@@ -129,7 +129,7 @@ export class LogFollower {
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
     // `knownIndex` is the newest record up to which the peers are known. Offers from an older state prove nothing.
-    for (let known = 0; !scope.aborted;) {
+    for (let knownIndex = 0; !scope.aborted;) {
       if (this.#suspectsProblem(manager))
         for (const found of await this.#offers(scope)) {
           const { offer } = found;
@@ -137,14 +137,14 @@ export class LogFollower {
           // `offer.current` is the generation that the other manager is in.
           if (offer.current < generation || scope.aborted) continue;
           if (offer.current > generation) return this.#leave(offer);
-          known = Math.max(known, manager.view().index);
+          knownIndex = Math.max(knownIndex, manager.view().index);
           const isPlaced = offer.peers.some((peer) => peer.nodeId === nodeId);
-          if (!isPlaced && offer.index >= known) {
+          if (!isPlaced && offer.index >= knownIndex) {
             // it was removed and promoted again before it received either change
             this.#report('seat_lost', { generation }, 'warn');
-            return this.#take(offer);
+            return this.#acceptOffer(offer);
           }
-          known = await this.#learn(found, known, scope);
+          knownIndex = await this.#syncPeers(found, knownIndex, scope);
         }
       await tick(this.#own.ports.clock, pauseMs.watching, scope);
     }
@@ -170,14 +170,14 @@ export class LogFollower {
    * Stores the peers from an offer of the same generation if it is newer, and registers this manager's key if the offer lacks it. Returns
    * the record up to which the peers are known.
    */
-  async #learn(found: Found, known: number, scope: AbortSignal): Promise<number> {
+  async #syncPeers(found: ReceivedOffer, knownIndex: number, scope: AbortSignal): Promise<number> {
     const own = this.#own;
     const { files } = own.ports;
     const { peers, index } = found.offer;
-    if (index > known) files.writePeers(peers);
+    if (index > knownIndex) files.writePeers(peers);
     const self = peers.find(({ nodeId }) => nodeId === own.membership.nodeId);
     if (self?.pins.includes(files.pin()) === false) await this.#enroll(found, scope);
-    return Math.max(known, index);
+    return Math.max(knownIndex, index);
   }
 
   /** Moves a manager that is not admitted to a later generation of the log, if there is one. */
@@ -193,11 +193,11 @@ export class LogFollower {
   #leave(offer: LogOffer): void {
     const { generation } = this.#own.membership;
     this.#report('generation_left', { generation, now: offer.current });
-    this.#take(offer);
+    this.#acceptOffer(offer);
   }
 
   /** Stores an offer's autolock setting, signing key and peers, and makes this manager a joiner of the offered generation. */
-  #take(offer: LogOffer): void {
+  #acceptOffer(offer: LogOffer): void {
     const own = this.#own;
     const { files } = own.ports;
     own.applyLock(offer.lock);
@@ -208,16 +208,16 @@ export class LogFollower {
   }
 
   /** Registers this manager's addresses and key through another manager, unless its offer has them. Returns whether they are registered. */
-  async #enroll({ addr, offer }: Found, scope: AbortSignal): Promise<boolean> {
+  async #enroll({ addr, offer }: ReceivedOffer, scope: AbortSignal): Promise<boolean> {
     const own = this.#own;
     const { files, client } = own.ports;
     const { announcement } = own;
-    const known = offer.peers.find(({ nodeId }) => nodeId === own.membership.nodeId);
+    const ownEntry = offer.peers.find(({ nodeId }) => nodeId === own.membership.nodeId);
     const isKnown =
-      known?.addr === announcement.addr &&
-      known.bus === announcement.bus &&
-      known.route === announcement.route;
-    if (isKnown && known.pins.includes(files.pin())) return true;
+      ownEntry?.addr === announcement.addr &&
+      ownEntry.bus === announcement.bus &&
+      ownEntry.route === announcement.route;
+    if (isKnown && ownEntry.pins.includes(files.pin())) return true;
     return client.enroll(addr, announcement, scope).then(
       () => {
         this.#report('manager_enrolled', { through: addr });
@@ -231,9 +231,9 @@ export class LogFollower {
   }
 
   /** Returns the offers of all managers that respond, in no particular order. */
-  async #offers(scope: AbortSignal): Promise<readonly Found[]> {
+  async #offers(scope: AbortSignal): Promise<readonly ReceivedOffer[]> {
     const { files, client } = this.#own.ports;
-    const found: Found[] = [];
+    const found: ReceivedOffer[] = [];
     await Promise.all(
       otherManagers(files, this.#own.membership.nodeId).map(async ({ addr }) => {
         try {

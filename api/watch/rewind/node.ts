@@ -84,12 +84,15 @@ function outageAt(
   const since = before.findLast(changesState)?.at ?? outages?.at(-1)?.at ?? unknownTime;
   const lostAt = losses.find((time) => time >= since);
   const backAt = after.find(changesState)?.at;
-  const endedAt = Math.min(lostAt ?? backAt ?? stillDown?.heldUntil ?? since, backAt ?? Infinity);
-  const heldUntil = since !== unknownTime && endedAt > at ? endedAt : undefined;
+  const holdEndedAt = Math.min(
+    lostAt ?? backAt ?? stillDown?.heldUntil ?? since,
+    backAt ?? Infinity,
+  );
+  const heldUntil = since !== unknownTime && holdEndedAt > at ? holdEndedAt : undefined;
   // A node that just stops responding keeps its tasks only for the grace period. A longer wait had another reason, such as a stopped
   // daemon, and `until` is when that reason ended.
-  const graceFrom = endedAt - limits.outageGraceMs;
-  const until = graceFrom <= since ? since : endedAt;
+  const graceFrom = holdEndedAt - limits.outageGraceMs;
+  const until = graceFrom <= since ? since : holdEndedAt;
   return compact({
     outages: [{ at: since }],
     stoppedAt,

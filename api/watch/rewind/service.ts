@@ -75,15 +75,15 @@ function specAt(
   const [{ image = '', previousImage: Image = image, previousReplicas, mode }] = after as [Step];
   const Mode =
     previousReplicas === undefined ? mode : { Replicated: { Replicas: previousReplicas } };
-  const earlier = [...tasks]
+  const newestTaskThen = [...tasks]
     .filter((task) => task.meta.createdAt <= at && task.spec.ContainerSpec.Image === Image)
     .toSorted((a, b) => a.specVersion - b.specVersion)
     .at(-1);
   // The service stores only its present and its previous spec. After several changes, a task from that time is the better source.
-  const changes = after.filter(changesTasks).length;
-  const stored = changes === 0 ? spec : (previousSpec ?? spec);
-  const isExact = changes === 0 || after.filter(changesSpec).length === 1;
-  const template = isExact ? stored.TaskTemplate : (earlier?.spec ?? stored.TaskTemplate);
+  const taskChangeCount = after.filter(changesTasks).length;
+  const stored = taskChangeCount === 0 ? spec : (previousSpec ?? spec);
+  const isExact = taskChangeCount === 0 || after.filter(changesSpec).length === 1;
+  const template = isExact ? stored.TaskTemplate : (newestTaskThen?.spec ?? stored.TaskTemplate);
   return {
     ...spec,
     Mode: Mode as ServiceSpec['Mode'],

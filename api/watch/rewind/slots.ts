@@ -24,11 +24,14 @@ export function successions(
   serviceOf: (id: string) => Service | undefined,
 ): ReadonlyMap<string, Succession> {
   // One list of events for each task, in the order of the tasks' first events. A global service's slot is its node.
-  const lives = [...histories.task.values()]
+  const eventsOfTasks = [...histories.task.values()]
     .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
     .filter((steps): steps is [Step, ...Step[]] => steps.length > 0)
     .toSorted(([a], [b]) => a.at - b.at);
-  const slots = Map.groupBy(lives, ([{ service, slot, node }]) => `${service?.id}.${slot || node}`);
+  const slots = Map.groupBy(
+    eventsOfTasks,
+    ([{ service, slot, node }]) => `${service?.id}.${slot || node}`,
+  );
   const found = new Map<string, Succession>();
   for (const slot of slots.values()) {
     let exits: readonly TaskExit[] = [];

@@ -47,18 +47,18 @@ export async function stateAt(
   await picture.update(view, rest);
   // Present problems that had already begun at that time supply the kinds that events cannot reconstruct. A flapping node
   // (`node-resting`) is left out: its `since` is the start of its last outage, during which it was shown as down instead.
-  const lasting = problems({ view: present }, now).filter(
+  const ongoingProblems = problems({ view: present }, now).filter(
     ({ kind, since = Number.POSITIVE_INFINITY }) => since <= at && kind !== 'node-resting',
   );
   // Events do not tell to which run of a job a finished task belonged, so the problems of jobs are not reconstructed.
   const isOfJob = (problem: Problem): boolean =>
     problem.ids.some((id) => isJob(view.service(id) ?? { spec: { Mode: {} } }));
-  const isKnown = (problem: Problem): boolean =>
+  const isReconstructed = (problem: Problem): boolean =>
     reconstructed.has(problem.kind) && !isOfJob(problem);
   await rest();
   const problemRows = [
-    ...problems({ view }, at).filter(isKnown),
-    ...lasting.filter((problem) => !isKnown(problem)),
+    ...problems({ view }, at).filter(isReconstructed),
+    ...ongoingProblems.filter((problem) => !isReconstructed(problem)),
   ]
     .filter(({ severity }) => severity !== 'notice')
     // reasons and advice depend on settings and errors that events do not have
@@ -73,16 +73,18 @@ async function viewAt(
   at: number,
   rest: () => Promise<void> | undefined,
 ): Promise<View> {
-  const each = (kind: 'node' | 'service' | 'task'): readonly (readonly [string, History])[] => {
+  const historiesOfKind = (
+    kind: 'node' | 'service' | 'task',
+  ): readonly (readonly [string, History])[] => {
     const ids = [...present.list(kind)].map(({ id }) => id);
     const all = new Set([...ids, ...histories[kind].keys()]);
     return [...all].map((id) => [id, histories[kind].get(id) ?? noHistory()]);
   };
   const losses = lossesIn(histories);
-  const node = each('node').flatMap(
+  const node = historiesOfKind('node').flatMap(
     ([id, history]) => nodeAt(present.node(id), history, losses.get(id) ?? [], at) ?? [],
   );
-  const service = each('service').flatMap(([id, history]) => {
+  const service = historiesOfKind('service').flatMap(([id, history]) => {
     const found = serviceAt(present.service(id), history, present.tasksOfService(id), at);
     return found && isShown(found, present) ? found : [];
   });
@@ -93,12 +95,14 @@ async function viewAt(
     ]),
   );
   const nodes = new Map(node.map((one) => [one.id, one]));
-  const slots = successions(histories, (id) => services.get(id)?.service);
+  const successionByTask = successions(histories, (id) => services.get(id)?.service);
   await rest();
-  const task = each('task').flatMap(([id, history]) => {
+  const task = historiesOfKind('task').flatMap(([id, history]) => {
     const known = present.task(id);
     const owner = services.get(known?.serviceId ?? history.after[0]?.service?.id ?? '');
-    return (owner && taskAt(known, history, { ...owner, ...slots.get(id), nodes }, at)) ?? [];
+    return (
+      (owner && taskAt(known, history, { ...owner, ...successionByTask.get(id), nodes }, at)) ?? []
+    );
   });
   await rest();
   const others = ofKinds<Objects>((kind) =>

@@ -36,29 +36,34 @@ export function taskAt(
   const state = (next?.previousState ?? present?.status.state) as TaskState;
   // events do not tell to which run of a job a finished task belonged
   if (isJob(service) && isTerminal(state)) return undefined;
-  const until = (time: number | undefined): number | undefined =>
+  const ifPast = (time: number | undefined): number | undefined =>
     time !== undefined && time <= at ? time : undefined;
-  const entered = (name: TaskState): number | undefined =>
+  const enteredAt = (name: TaskState): number | undefined =>
     before.find((step) => step.isNewState && step.state === name)?.at;
   // Each time comes from the stored task or from an earlier event, whichever still has it.
   const runningAt =
-    until(present?.runningAt) ??
-    entered('running') ??
+    ifPast(present?.runningAt) ??
+    enteredAt('running') ??
     (state === 'running' ? unknownTime : undefined);
-  const since = entered(state) ?? until(present?.status.at) ?? runningAt ?? unknownTime;
-  const createdAt = present?.meta.createdAt ?? entered('new') ?? entered('pending') ?? unknownTime;
+  const since = enteredAt(state) ?? ifPast(present?.status.at) ?? runningAt ?? unknownTime;
+  const createdAt =
+    present?.meta.createdAt ?? enteredAt('new') ?? enteredAt('pending') ?? unknownTime;
   // A task that has exited keeps its desired state until the leader replaces it. From then on, its desired state is `shutdown`.
-  const ended =
+  const desiredAfterExit =
     last && at < wantedUntil(last, createdAt, surroundings)
       ? (last.desiredState as DesiredState)
       : 'shutdown';
-  const desired = isTerminal(state) ? ended : desiredAt(present, history, service);
+  const desired = isTerminal(state) ? desiredAfterExit : desiredAt(present, history, service);
   const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
   const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
   return compact({
     ...templateAt(service, image, createdAt < reconfiguredAt),
     id: present?.id ?? next?.id ?? '',
-    meta: { version: 0, createdAt, updatedAt: last?.at ?? until(present?.meta.updatedAt) ?? since },
+    meta: {
+      version: 0,
+      createdAt,
+      updatedAt: last?.at ?? ifPast(present?.meta.updatedAt) ?? since,
+    },
     slot: present?.slot ?? next?.slot ?? 0,
     nodeId: hasNoNode ? '' : (present?.nodeId ?? next?.node ?? ''),
     desired,
@@ -70,7 +75,7 @@ export function taskAt(
     // A stranded task was declared lost with its node, but has not been replaced.
     isStranded:
       isWanted(desired) &&
-      (next ? last?.action === 'lost' : present?.isStranded && !!until(present.strandedAt)),
+      (next ? last?.action === 'lost' : present?.isStranded && !!ifPast(present.strandedAt)),
   });
 }
 

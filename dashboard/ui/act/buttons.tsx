@@ -30,12 +30,14 @@ export function ServiceActions(props: {
   const advisesOwnRollback = problems.some(({ remedy }) => remedy === 'service-rollback');
   const main = advisesOwnRollback ? 'rollback' : ofRelease[0]?.do;
   const { id } = service;
-  const back = details?.rollback && rollbackTitle(details.rollback, details.image);
+  const rollbackLabel = details?.rollback && rollbackTitle(details.rollback, details.image);
   const actions: readonly ChosenAction[] = [
     ...ofRelease,
     ...(service.mode === 'replicated' ? [{ do: 'scale', service, title: 'Scale' } as const] : []),
     { do: 'image', service, title: 'Change image' },
-    ...(back === undefined ? [] : [{ do: 'rollback', service, title: back } as const]),
+    ...(rollbackLabel === undefined
+      ? []
+      : [{ do: 'rollback', service, title: rollbackLabel } as const]),
     ...(isJob(service) ? [] : [{ do: 'restart', service, title: 'Restart tasks' } as const]),
   ];
   return <Buttons key={id} actions={actions} main={main} />;

@@ -16,7 +16,7 @@ export type ChosenAction = { readonly title: string } & (
   | { readonly do: 'rebalance' }
 );
 
-const PAUSE_MS = 300;
+const DEBOUNCE_MS = 300;
 
 const hints = {
   scale: 'Enter a whole number from 0 to 999999.',
@@ -36,7 +36,7 @@ function actionOf(wanted: ChosenAction, field: string): Action | undefined {
   return { do: wanted.do, service };
 }
 
-const firstField = (wanted: ChosenAction): string =>
+const initialFieldValue = (wanted: ChosenAction): string =>
   wanted.do === 'scale'
     ? String(wanted.service.wanted)
     : wanted.do === 'image'
@@ -67,7 +67,7 @@ function usePreview(action: Action | undefined, close: () => void) {
       });
     };
     // The first preview is requested at once. Later ones wait for a pause in typing.
-    const timer = setTimeout(loadPreview, last.peek() ? PAUSE_MS : 0);
+    const timer = setTimeout(loadPreview, last.peek() ? DEBOUNCE_MS : 0);
     return () => {
       clearTimeout(timer);
       scope.abort();
@@ -110,7 +110,7 @@ export function ActionDialog(props: {
 }) {
   const { wanted, onClose } = props;
   const dialog = useModal();
-  const field = useSignal(firstField(wanted));
+  const field = useSignal(initialFieldValue(wanted));
   const pressedEnterBeforePreview = useSignal(false);
   const action = actionOf(wanted, field.value);
   const close = (): void => dialog.current?.close();

@@ -112,16 +112,23 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
   const lines = rows.map(({ count }) => Math.max(1, Math.ceil(count / perLine)));
   const all = lines.reduce((sum, count) => sum + count, 0);
   // Tall boxes are tried first, then flat ones.
-  for (const tall of [84, 44]) {
-    const used = rows.length * (head + 12) + all * tall;
+  for (const boxHeight of [84, 44]) {
+    const used = rows.length * (head + 12) + all * boxHeight;
     if (used > height) continue;
     const spacing = Math.min(28, (height - used) / rows.length);
     const stepX = Math.min(150, width / perLine);
     let y = 0;
     const placed = rows.map((row, i) => {
-      const area = { x: 0, y, width, height: head + (lines[i] ?? 1) * tall + 12 + spacing };
+      const area = { x: 0, y, width, height: head + (lines[i] ?? 1) * boxHeight + 12 + spacing };
       y += area.height;
-      const size = { left: 0, top: head, stepX, stepY: tall, width: stepX - 6, height: tall - 6 };
+      const size = {
+        left: 0,
+        top: head,
+        stepX,
+        stepY: boxHeight,
+        width: stepX - 6,
+        height: boxHeight - 6,
+      };
       return fill(row, area, { perLine, lines: lines[i] ?? 1, size });
     });
     return { level: 'boxes', rows: placed, names: 0, bars: 0, heads: [] };
@@ -142,17 +149,17 @@ function lines(
   const names = bars > 0 ? 124 : by === 'node' ? 84 : 116;
   const perLine = capacityOf(rows);
   const widthPerCell = (width - names - bars) / perLine;
-  const high = Math.min(16, Math.floor(pitch) - 5);
-  if (pitch < 15 || Math.min(widthPerCell - gapOf(high), high) < 7) return undefined;
+  const cellHeight = Math.min(16, Math.floor(pitch) - 5);
+  if (pitch < 15 || Math.min(widthPerCell - gapOf(cellHeight), cellHeight) < 7) return undefined;
   // wider cells are easier to click
-  const wide = Math.min(high * 1.75, widthPerCell - gapOf(high));
+  const cellWidth = Math.min(cellHeight * 1.75, widthPerCell - gapOf(cellHeight));
   const size: Size = {
     left: names + bars,
-    top: (pitch - high) / 2,
-    stepX: wide + gapOf(high),
+    top: (pitch - cellHeight) / 2,
+    stepX: cellWidth + gapOf(cellHeight),
     stepY: pitch,
-    width: wide,
-    height: high,
+    width: cellWidth,
+    height: cellHeight,
   };
   const placed = rows.map((row, i) =>
     fill(row, { x: 0, y: i * pitch, width, height: pitch }, { perLine, lines: 1, size }),
@@ -217,28 +224,33 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
   const found = bestColumns(counts, capacityOf(rows), { width, height: height - head });
   if (!found) return undefined;
   const { count, rowsPerColumn, perLine, lines: rowLines, names } = found;
-  const wide = width / count;
+  const columnWidth = width / count;
   const pitch = Math.min((height - head) / rowsPerColumn, names > 0 ? 27 * rowLines : 40);
   const stepY = (pitch - (pitch > 8 ? 2 : 1)) / rowLines;
   const gap = gapOf(found.size);
-  const high = Math.min(stepY - gap, names > 0 ? 16 : 24);
-  const stepX = Math.min((wide - names - 12) / perLine, high * 1.8 + gap);
+  const cellHeight = Math.min(stepY - gap, names > 0 ? 16 : 24);
+  const stepX = Math.min((columnWidth - names - 12) / perLine, cellHeight * 1.8 + gap);
   const size: Size = {
     left: names,
-    top: names > 0 ? (pitch - (rowLines - 1) * stepY - high) / 2 : 0,
+    top: names > 0 ? (pitch - (rowLines - 1) * stepY - cellHeight) / 2 : 0,
     stepX,
     stepY,
     width: stepX - gap,
-    height: high,
+    height: cellHeight,
   };
   const placed: PlacedRow[] = [];
   const heads: { text: string; x: number }[] = [];
   let column = 0;
   for (const [text, members] of groups) {
-    if (isGrouped) heads.push({ text, x: column * wide });
+    if (isGrouped) heads.push({ text, x: column * columnWidth });
     members.forEach((row, i) => {
-      const x = (column + Math.floor(i / rowsPerColumn)) * wide;
-      const area = { x, y: head + (i % rowsPerColumn) * pitch, width: wide - 8, height: pitch };
+      const x = (column + Math.floor(i / rowsPerColumn)) * columnWidth;
+      const area = {
+        x,
+        y: head + (i % rowsPerColumn) * pitch,
+        width: columnWidth - 8,
+        height: pitch,
+      };
       placed[row] = fill(rows[row] ?? noRow, area, { perLine, lines: rowLines, size });
     });
     column += Math.ceil(members.length / rowsPerColumn);
@@ -268,24 +280,24 @@ function flowInto(
   at: Record<'width' | 'height' | 'count' | 'names' | 'size' | 'step' | 'perLine', number>,
 ): readonly PlacedRow[] | undefined {
   const { height, names, size, step, perLine } = at;
-  const least = names > 0 ? 15 : 0;
-  const wide = at.width / at.count;
+  const minRowHeight = names > 0 ? 15 : 0;
+  const columnWidth = at.width / at.count;
   let column = 0;
   let y = 0;
   const placed: PlacedRow[] = [];
   for (const row of rows) {
     const rowLines = Math.max(1, Math.ceil(row.count / perLine));
-    const tall = Math.max(least, rowLines * step + (size > 4 ? 2 : 1));
-    if (y + tall > height) {
+    const rowHeight = Math.max(minRowHeight, rowLines * step + (size > 4 ? 2 : 1));
+    if (y + rowHeight > height) {
       column += 1;
       y = 0;
-      if (column >= at.count || tall > height) return undefined;
+      if (column >= at.count || rowHeight > height) return undefined;
     }
-    const top = rowLines === 1 ? (tall - size) / 2 : 1;
+    const top = rowLines === 1 ? (rowHeight - size) / 2 : 1;
     const each: Size = { left: names, top, stepX: step, stepY: step, width: size, height: size };
-    const area = { x: column * wide, y, width: wide - 8, height: tall };
+    const area = { x: column * columnWidth, y, width: columnWidth - 8, height: rowHeight };
     placed.push(fill(row, area, { perLine, lines: rowLines, size: each }));
-    y += tall;
+    y += rowHeight;
   }
   // distribute the free space of a single column
   const spacing = at.count === 1 && names > 0 ? Math.min(14, (height - y) / rows.length) : 0;
@@ -340,15 +352,16 @@ export function layoutOf(
   // The height that is reserved for tasks without a node.
   const band = by === 'node' ? (height > 260 ? 24 : 14) : 0;
   const title = 24;
-  const few = by === 'node' && rows.length <= 8 ? boxes(rows, width, height - band) : undefined;
-  if (few) return { ...lower(few, band), pending: pendingBand(width, 0, band, 84) };
-  const one = lines(rows, width, height - band - title, by);
-  const top = one ? band + title : band;
+  const boxLayout =
+    by === 'node' && rows.length <= 8 ? boxes(rows, width, height - band) : undefined;
+  if (boxLayout) return { ...lower(boxLayout, band), pending: pendingBand(width, 0, band, 84) };
+  const lineLayout = lines(rows, width, height - band - title, by);
+  const top = lineLayout ? band + title : band;
   const availableHeight = height - band;
-  const many =
+  const columnLayout =
     by === 'node' ? columns(rows, width, availableHeight) : flow(rows, width, availableHeight);
-  const found = lower(one ?? many ?? squares(rows, width, availableHeight), top);
+  const found = lower(lineLayout ?? columnLayout ?? squares(rows, width, availableHeight), top);
   if (by !== 'node') return found;
-  const left = one ? one.names + one.bars : 84;
-  return { ...found, pending: pendingBand(width, one ? title : 0, band, left) };
+  const left = lineLayout ? lineLayout.names + lineLayout.bars : 84;
+  return { ...found, pending: pendingBand(width, lineLayout ? title : 0, band, left) };
 }

@@ -38,9 +38,9 @@ export function paintCell(pen: Pen, at: Rect, state: number, isFocused: boolean)
 }
 
 /** Draws a failed task with at least `least` pixels, so that one of ten thousand is visible. */
-export function paintFailed(pen: Pen, { x, y, width, height }: Rect, least = 8): void {
-  const wide = Math.max(width, least);
-  const high = Math.max(height, least);
+export function paintFailed(pen: Pen, { x, y, width, height }: Rect, minSize = 8): void {
+  const wide = Math.max(width, minSize);
+  const high = Math.max(height, minSize);
   const left = x - (wide - width) / 2;
   const top = y - (high - height) / 2;
   if (wide > width || high > height) pen.fill('page', left - 1, top - 1, wide + 2, high + 2);
@@ -57,7 +57,7 @@ export function paintFailed(pen: Pen, { x, y, width, height }: Rect, least = 8):
 }
 
 // The colours of a task's box by its state: the background, the border, and the text on a dark background.
-const grounds: Readonly<Record<number, Ink>> = {
+const backgrounds: Readonly<Record<number, Ink>> = {
   [cellState.next]: 'change',
   [cellState.last]: 'change-soft',
   [cellState.starts]: 'page',
@@ -84,24 +84,24 @@ export function paintBox(pen: Pen, at: Rect, swarm: State, cell: number, now: nu
   const service = services[cells.service[cell] ?? -1];
   if (!service) return;
   const state = cells.state[cell] ?? cellState.runs;
-  pen.fill(grounds[state] ?? 'box', x, y, width, height);
+  pen.fill(backgrounds[state] ?? 'box', x, y, width, height);
   const edge = edges[state];
   if (edge) pen.edge(edge, state === cellState.lost ? 1 : 1.5, x, y, width, height);
   if (state === cellState.starts) pen.fill('change', x, y + height - 5, width * 0.55, 5);
   if (state === cellState.lost) pen.strokes('bad', 1, [x, y + height, x + width, y]);
 
   const ink: Ink = onDark[state] ?? 'ink';
-  const second = ink === 'ink' && state !== cellState.last ? 'quiet' : ink;
+  const detailInk = ink === 'ink' && state !== cellState.last ? 'quiet' : ink;
   const slot = cells.slot[cell] ?? 0;
   const name = distinctName(swarm, service) + (slot > 0 ? `.${slot}` : '');
   const isTall = height > 50;
   const most = width - 14;
-  const first = isTall ? 18 : height / 2 - 7.5;
-  pen.text(name, x + 9, y + first, { ink, size: isTall ? 14 : 13, weight: 600, most });
+  const nameOffsetY = isTall ? 18 : height / 2 - 7.5;
+  pen.text(name, x + 9, y + nameOffsetY, { ink, size: isTall ? 14 : 13, weight: 600, most });
   const size = isTall ? 13 : 12;
   const age = duration(now - (cells.since[cell] ?? 0) * 1000);
   const words = versionWords(state, tagOf(service.image), service.update?.from);
-  pen.text(words, x + 9, y + (isTall ? 39 : height / 2 + 8.5), { ink: second, size, most });
+  pen.text(words, x + 9, y + (isTall ? 39 : height / 2 + 8.5), { ink: detailInk, size, most });
   if (isTall && state !== cellState.starts)
-    pen.text(age, x + 9, y + 59, { ink: second, size, most });
+    pen.text(age, x + 9, y + 59, { ink: detailInk, size, most });
 }

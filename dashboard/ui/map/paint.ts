@@ -79,16 +79,16 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
       const isFocused = focus?.has(state.cells.service[cell] ?? -1) === true;
       const alpha = focus && !isFocused ? 0.25 : 1;
       const rect = cellAt(at, place);
-      const of = state.cells.state[cell] ?? cellState.runs;
+      const taskState = state.cells.state[cell] ?? cellState.runs;
       const paint = (): void => {
         pen.on.globalAlpha = alpha;
         if (layout.level === 'boxes') paintBox(pen, rect, state, cell, now);
         // A failed task is enlarged to at least 8 pixels only in the map by node.
-        else if (of === cellState.failed) paintFailed(pen, rect, rows.by === 'node' ? 8 : 0);
-        else paintCell(pen, rect, of, isFocused);
+        else if (taskState === cellState.failed) paintFailed(pen, rect, rows.by === 'node' ? 8 : 0);
+        else paintCell(pen, rect, taskState, isFocused);
       };
       // drawn last, because they may cover their neighbours
-      if (of === cellState.failed) failed.push(paint);
+      if (taskState === cellState.failed) failed.push(paint);
       else paint();
     });
   });
@@ -98,7 +98,7 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
 
 /** Draws one square per row, in the worst state of its tasks. Failed ones are drawn last, because they may cover their neighbours. */
 function paintSquares(pen: Pen, { layout, rows, state, focus, muted }: Scene): void {
-  const bad: PlacedRow[] = [];
+  const failedRows: PlacedRow[] = [];
   rows.rows.forEach((row, i) => {
     const at = layout.rows[i];
     if (!at) return;
@@ -109,9 +109,9 @@ function paintSquares(pen: Pen, { layout, rows, state, focus, muted }: Scene): v
     if (isDown(node) && muted.has(row.key)) {
       const { x, y, width, height } = cellAt(at, 0);
       pen.fill('quiet', x, y, width, height);
-    } else if (worst === cellState.failed) bad.push(at);
+    } else if (worst === cellState.failed) failedRows.push(at);
     else paintCell(pen, cellAt(at, 0), worst, isFocused);
   });
   pen.on.globalAlpha = 1;
-  for (const at of bad) paintFailed(pen, cellAt(at, 0));
+  for (const at of failedRows) paintFailed(pen, cellAt(at, 0));
 }

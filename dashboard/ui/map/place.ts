@@ -30,10 +30,11 @@ export function placeAt(
   const line = Math.floor((y - at.cellsY + 1) / at.stepY);
   const column = Math.floor((x - at.cellsX + 1) / at.stepX);
   const cell = line * at.perLine + column;
-  const isThere = line >= 0 && column >= 0 && column < at.perLine && cell < (rows[row]?.count ?? 0);
+  const isWithinCells =
+    line >= 0 && column >= 0 && column < at.perLine && cell < (rows[row]?.count ?? 0);
   // there may be space between the lines of a row
   const isCell =
-    layout.level !== 'squares' && isThere && y <= cellAt(at, cell).y + at.cellHeight + 1;
+    layout.level !== 'squares' && isWithinCells && y <= cellAt(at, cell).y + at.cellHeight + 1;
   return { row, cell: isCell ? cell : -1 };
 }
 
@@ -101,19 +102,20 @@ export function describePlace(
 
 function ofCell(state: State, cell: number, now: number): PlaceDescription {
   const { cells, services, nodes } = state;
-  const of = cells.state[cell] ?? cellState.runs;
+  const taskState = cells.state[cell] ?? cellState.runs;
   const service = services[cells.service[cell] ?? -1];
   const node = nodes[cells.node[cell] ?? -1];
-  const image = of === cellState.last ? (service?.update?.from ?? service?.image) : service?.image;
+  const image =
+    taskState === cellState.last ? (service?.update?.from ?? service?.image) : service?.image;
   // A global service's task has slot 0, and its name already includes the node.
-  const isNamed = (cells.slot[cell] ?? 0) === 0;
+  const nameIncludesNode = (cells.slot[cell] ?? 0) === 0;
   const words = [
-    `${stateWords[of]}${node && !isNamed && of !== cellState.lost ? ` on ${node.name}` : ''}`,
+    `${stateWords[taskState]}${node && !nameIncludesNode && taskState !== cellState.lost ? ` on ${node.name}` : ''}`,
     image !== undefined && `tag ${tagOf(image)}`,
     duration(now - (cells.since[cell] ?? 0) * 1000),
   ];
   return {
-    sign: signOf[of] ?? 'runs',
+    sign: signOf[taskState] ?? 'runs',
     name: cellName(state, cell),
     words: words.filter(Boolean).join(', '),
   };

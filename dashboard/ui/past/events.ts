@@ -61,26 +61,26 @@ export function eventLinesOf(events: readonly PastEvent[], state: State): readon
   const lines: EventLine[] = [];
   const groups = new Map<string, Group>();
   for (const event of events) {
-    const each = eventLineOf(event, nameOf);
-    if (!each) continue;
+    const line = eventLineOf(event, nameOf);
+    if (!line) continue;
     const tag = event.kind === 'service' ? changedImage(event) : undefined;
     const isFailure = event.kind === 'task';
     // Failures are grouped by their service, and image updates by the new tag and their author. Other events get a line each.
     const key =
       tag === undefined ? `${event.kind} ${event.id}` : `→ ${tag} ${event.by} ${event.via}`;
-    const name = isFailure ? each.words : nameOf(event);
+    const name = isFailure ? line.words : nameOf(event);
     const group = isFailure || tag !== undefined ? groups.get(key) : undefined;
     const within = isFailure ? SAME_FAILURE_MS : SAME_CHANGE_MS;
     if (!group || group.at - event.at > within) {
       groups.set(key, { place: lines.length, names: new Set([name]), count: 1, at: event.at });
-      lines.push(each);
+      lines.push(line);
       continue;
     }
     group.names.add(name);
     group.count += 1;
     group.at = event.at;
     // A line for several updated services loses its link (`view`), which would lead to only one of them.
-    const { view, ...first } = lines[group.place] ?? each;
+    const { view, ...first } = lines[group.place] ?? line;
     lines[group.place] = isFailure
       ? { ...first, words: failuresIn(group, nameOf(event)), ...(view && { view }) }
       : { ...first, words: `${listed(group.names)} → ${tag}` };
@@ -110,10 +110,12 @@ const changedImage = ({ action, image, previousImage }: PastEvent): string | und
 
 function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
   // The remaining kinds are secrets and configs.
-  const words =
-    { service: ofService, node: ofNode, task: ofTask }[event.kind as 'service'] ?? ofFile;
-  const found = words(event, nameOf(event));
-  if (found === undefined) return undefined;
+  const describe =
+    { service: describeServiceEvent, node: describeNodeEvent, task: describeTaskEvent }[
+      event.kind as 'service'
+    ] ?? describeSecretOrConfigEvent;
+  const description = describe(event, nameOf(event));
+  if (description === undefined) return undefined;
   const { at, by, via, kind, id } = event;
   // A task's event has the ID of its service, so its line links to the service.
   const owner = kind === 'task' ? 'service' : kind;
@@ -121,7 +123,7 @@ function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
   const isBad = kind === 'task' || (kind === 'node' && isDown(event.action));
   return {
     at,
-    words: found,
+    words: description,
     ...(by !== undefined && { by }),
     ...(via !== undefined && { via }),
     ...(isBad && { isBad, sign: 'failed' as const }),
@@ -129,7 +131,7 @@ function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
   };
 }
 
-function ofService(event: PastEvent, name: string): string | undefined {
+function describeServiceEvent(event: PastEvent, name: string): string | undefined {
   const { action, replicas, previousReplicas, by, words = action } = event;
   if (action !== 'updated') return `${name} ${action}`;
   const tag = changedImage(event);
@@ -147,7 +149,7 @@ export const isDown = (state: string | undefined): boolean =>
 const isBack = ({ action, previousState }: PastEvent): boolean =>
   !isDown(action) && isDown(previousState) && previousState !== 'unknown';
 
-function ofNode(event: PastEvent, name: string): string | undefined {
+function describeNodeEvent(event: PastEvent, name: string): string | undefined {
   const { action, previousState, by, words = action } = event;
   if (action === 'created' || action === 'removed') return `${name} ${words}`;
   if (isDown(action)) return isDown(previousState) ? undefined : `${name} is ${action}`;
@@ -155,7 +157,7 @@ function ofNode(event: PastEvent, name: string): string | undefined {
   return by === undefined ? undefined : `${name}: ${words}`;
 }
 
-function ofTask(
+function describeTaskEvent(
   { action, slot, node, exitCode, error }: PastEvent,
   name: string,
 ): string | undefined {
@@ -166,7 +168,8 @@ function ofTask(
   return `${task} ${action}: ${error.slice(0, ERROR_MAX)}${error.length > ERROR_MAX ? ' …' : ''}`;
 }
 
-const ofFile = ({ kind, action }: PastEvent, name: string): string => `${kind} ${name} ${action}`;
+const describeSecretOrConfigEvent = ({ kind, action }: PastEvent, name: string): string =>
+  `${kind} ${name} ${action}`;
 
 export interface Failures {
   readonly at: number;

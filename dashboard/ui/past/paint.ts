@@ -30,9 +30,9 @@ export function paintStrip(pen: Pen, scene: StripScene): void {
   pen.text('Failures', 20, LINE + 12, { ink: 'quiet', size: 11 });
   for (const tick of ticksOf(now, width > 900)) {
     // A tick's label is left out where it would overlap the label of the selected time.
-    const isFree = at === undefined || Math.abs(x(tick.at) - x(at)) > 40;
+    const hasSpaceForLabel = at === undefined || Math.abs(x(tick.at) - x(at)) > 40;
     pen.fill('quiet', x(tick.at), LINE, 1, tick.isNamed ? 6 : 3);
-    if (tick.isNamed && isFree)
+    if (tick.isNamed && hasSpaceForLabel)
       pen.text(clock(tick.at), x(tick.at), height - 10, {
         ink: 'quiet',
         size: 11,
@@ -51,7 +51,7 @@ type X = (time: number) => number;
 /** Draws a marker for each change. The newest are labelled first; the others get a label if there is space. */
 function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void {
   // Labels are placed from right to left. This is the left edge of the last one.
-  let free = width;
+  let lastLabelLeft = width;
   for (const { at, words } of changes) {
     if (now - at > DAY) break;
     const mid = x(at);
@@ -63,12 +63,12 @@ function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void
     on.lineTo(mid, LINE - 1);
     on.fill();
     const short = words.length > 34 ? `${words.slice(0, 32)}…` : words;
-    const wide = pen.widthOf(short, 11);
-    const right = Math.min(mid + wide / 2, width - RIGHT, free - 12);
+    const labelWidth = pen.widthOf(short, 11);
+    const right = Math.min(mid + labelWidth / 2, width - RIGHT, lastLabelLeft - 12);
     // There is no space if the label would end too far left of its marker, or begin left of the axis.
-    if (right < mid - 14 || right - wide < LEFT - 4) continue;
+    if (right < mid - 14 || right - labelWidth < LEFT - 4) continue;
     pen.text(short, right, LINE - 19, { size: 11, align: 'right' });
-    free = right - wide;
+    lastLabelLeft = right - labelWidth;
   }
 }
 
@@ -83,8 +83,8 @@ function paintFailures(pen: Pen, { failures, outages }: StripScene, x: X): void 
 
 /** Draws the cursor and the label of the selected past time. */
 function paintMoment(pen: Pen, x: number, height: number, words: string): void {
-  const wide = pen.widthOf(words, 11, 600) + 10;
+  const labelWidth = pen.widthOf(words, 11, 600) + 10;
   pen.fill('ink', x - 1, LINE - 10, 2, height - LINE);
-  pen.fill('ink', x - wide / 2, height - 18, wide, 16);
+  pen.fill('ink', x - labelWidth / 2, height - 18, labelWidth, 16);
   pen.text(words, x, height - 9, { ink: 'page', size: 11, weight: 600, align: 'center' });
 }

@@ -9,14 +9,14 @@ import { ageAt } from './scale.ts';
 
 const size = signal({ width: 0, height: 0 });
 /** The time, rounded down to 10 s, so that the clock does not redraw the timeline every second. */
-const tenSeconds = computed(() => Math.floor(now.value / 10_000) * 10_000);
+const coarseNow = computed(() => Math.floor(now.value / 10_000) * 10_000);
 export const recentLines = computed(() =>
   present.value ? eventLinesOf(events.value, present.value) : [],
 );
 const marks = computed(() => ({
   changes: recentLines.value.filter(({ isBad }) => isBad !== true),
   failures: failuresOf(events.value),
-  outages: outagesOf(events.value, tenSeconds.value - DAY, tenSeconds.value),
+  outages: outagesOf(events.value, coarseNow.value - DAY, coarseNow.value),
 }));
 
 /** Renders the timeline. A click shows the state at that time; by keyboard, press `/` and type a time. */
@@ -32,12 +32,12 @@ export function Strip() {
     return () => observer.disconnect();
   }, []);
   useSignalEffect(() => {
-    const scene = { ...marks.value, ...size.value, now: tenSeconds.value, at: address.value.at };
+    const scene = { ...marks.value, ...size.value, now: coarseNow.value, at: address.value.at };
     const frame = requestAnimationFrame(() => {
-      const on = canvas.current?.getContext('2d');
-      if (!on || !canvas.current || scene.width === 0) return;
+      const context = canvas.current?.getContext('2d');
+      if (!context || !canvas.current || scene.width === 0) return;
       fitCanvas(canvas.current);
-      paintStrip(new Pen(on, canvas.current), scene);
+      paintStrip(new Pen(context, canvas.current), scene);
     });
     return () => cancelAnimationFrame(frame);
   });

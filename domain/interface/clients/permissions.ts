@@ -137,8 +137,8 @@ function permissionsFor(
     stack && `stack:${stack}`,
   ];
   // A refusal suggests the first permission of the list. For a dispatch, that is the narrowest one, not the root-equivalent `services`.
-  const least = operation === dispatch && service ? [`${dispatch}:${service.Name}`] : [];
-  return [...least, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
+  const narrowest = operation === dispatch && service ? [`${dispatch}:${service.Name}`] : [];
+  return [...narrowest, ...sufficient, 'admin', operation, ...partOf, ...(ofService ?? [])];
 }
 
 /** For each permission that is not an operation, the wider permissions that include it, besides `admin`. */

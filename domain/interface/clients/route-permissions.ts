@@ -49,11 +49,11 @@ function checkClaim(
   const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
   // A new path affects the route that serves it now, or all of the domain's routes if none does.
   // A new certificate affects the domain's owner.
-  const concerned = [
+  const affectedRoutes = [
     ...(previous ? [] : covering ? [covering] : byLength),
     ...(secretId === undefined || secretId === previous?.secretId ? [] : byLength.slice(0, 1)),
   ];
-  if (concerned.every(({ service }) => mayRouteTo(client, service.spec))) return;
+  if (affectedRoutes.every(({ service }) => mayRouteTo(client, service.spec))) return;
   throw denied(client, previous ? `change the certificate of ${host}` : `claim ${host}${path}`);
 }
 

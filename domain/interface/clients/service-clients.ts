@@ -55,13 +55,13 @@ export function checkGrants(
     const senders = sendersOf(view, sender);
     if (senders === undefined || runsTheSame(view.serviceByName(spec.Name)?.spec, spec)) continue;
     // If the sender is a service, each of its tasks must hold the permission. A client that no longer exists holds none.
-    const lacking = allow.find(
+    const unheldPermission = allow.find(
       (word) => senders.length === 0 || !senders.every((one) => holdsPermission(one, word)),
     );
-    if (lacking !== undefined)
+    if (unheldPermission !== undefined)
       throw new Fault(
         'PermissionDenied',
-        `${sender} may not create or change service ${spec.Name}: its label ${clientLabel} grants the permission "${lacking}", which this client lacks`,
+        `${sender} may not create or change service ${spec.Name}: its label ${clientLabel} grants the permission "${unheldPermission}", which this client lacks`,
       );
   }
 }

@@ -51,13 +51,15 @@ function unlockKeyAfter(
  */
 function caFields(
   cluster: Cluster,
-  changed: Cluster,
+  withNewTokens: Cluster,
   request: CaRequest,
   ctx: CommandContext,
 ): { readonly [F in keyof CaState]?: CaState[F] | undefined } {
   if (ctx.ca === undefined) refuseCaRequest(request, cluster.spec.CAConfig.ForceRotate ?? 0);
   const next: CaState =
-    ctx.ca === undefined ? changed : caAfter(changed, request, { now: ctx.now, ca: ctx.ca });
+    ctx.ca === undefined
+      ? withNewTokens
+      : caAfter(withNewTokens, request, { now: ctx.now, ca: ctx.ca });
   return {
     ...(next.rootCa !== cluster.rootCa && { rootCa: next.rootCa }),
     ...(next.rootRotation !== cluster.rootRotation && { rootRotation: next.rootRotation }),

@@ -41,10 +41,10 @@ export const encryptionSet: Command = command(
   'encryption.set',
   operations['encryption.set'].request,
   (view, { now }, { off = false }) => {
-    const { id, encryptsTraffic: choice } = existing('cluster', 'default', view.cluster());
+    const { id, encryptsTraffic: storedSetting } = existing('cluster', 'default', view.cluster());
     // The stored setting may be absent. Turning encryption off then stores `false`, although nothing changes for the traffic.
     const result = { changed: encryptsTraffic(view) === off };
-    if (choice === !off) return { changes: [], result };
+    if (storedSetting === !off) return { changes: [], result };
     if (!off) refuseTunnelProblems(unfitNodes(view));
     return {
       changes: [

@@ -71,7 +71,8 @@ function conflictOf(view: View, service: Draft<'service'>): Conflict | undefined
   const present = view.service(service.id);
   const deployed = present ? writersIn(view, claimantsOf(present)) : [];
   const added = writersIn(view, claimantsOf(service)).filter(
-    (own) => !own.declaresSharing && !continues(own, deployed) && !isOnSharedStorage(view, own),
+    (own) =>
+      !own.declaresSharing && !isAlreadyWriter(own, deployed) && !isOnSharedStorage(view, own),
   );
   if (added.length === 0) return undefined;
   const writers = writersIn(view, slotsOfStacks(view));
@@ -79,7 +80,7 @@ function conflictOf(view: View, service: Draft<'service'>): Conflict | undefined
   for (const own of added) {
     const others = (byVolume.get(own.volume) ?? []).filter(({ stack }) => stack !== own.stack);
     const other = others.find((one) => !(one.declaresSharing && isReturning(view, own)));
-    if (other && !continues(own, writers)) return { own, other };
+    if (other && !isAlreadyWriter(own, writers)) return { own, other };
   }
   return undefined;
 }
@@ -124,7 +125,7 @@ function writersIn(view: View, slots: readonly Claimant[]): readonly Writer[] {
 }
 
 /** Reports whether the stack is among these writers already. It compares sources, so that a service with per-slot volumes still scales. */
-const continues = (own: Writer, writers: readonly Writer[]): boolean =>
+const isAlreadyWriter = (own: Writer, writers: readonly Writer[]): boolean =>
   writers.some(({ stack, source }) => stack === own.stack && source === own.source);
 
 /** Reports whether the volume's record names the service as an earlier user. */

@@ -54,7 +54,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   // An anonymous volume may get its name only when its present container ends, and cannot be read before.
   requireNamed(view, volume, nodeId);
   // A new history is started for all of the job's volumes: a run fails as a whole, so consent for one at a time would never suffice.
-  const historiesOf = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
+  const newHistoryChanges = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
     isNewHistory ? volumesSavedBy(TaskTemplate).map((name) => newHistory(view, name, ctx.now)) : [];
   const requireRunnable = ({ TaskTemplate }: ServiceSpec): void =>
     requireCurrent(
@@ -67,7 +67,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   if (managed && !job && !Object.values(settings).some(Boolean)) {
     requireRunnable(managed.spec);
     const run = withSpec(managed, withForcedRun(managed.spec), ctx.now);
-    return { changes: [...historiesOf(managed.spec), run], result: { id: managed.id } };
+    return { changes: [...newHistoryChanges(managed.spec), run], result: { id: managed.id } };
   }
   const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
   const spec = withSettings(view, base, body, job);
@@ -82,7 +82,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
       spec,
     });
     return {
-      changes: [...historiesOf(spec), ...changes],
+      changes: [...newHistoryChanges(spec), ...changes],
       result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
     };
   }
@@ -96,7 +96,7 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
     fields: { runVersion: 1, executedAt: ctx.now },
   };
   const runs = body.schedule ? [] : [run];
-  return { changes: [...historiesOf(spec), ...changes, ...runs], result: { id } };
+  return { changes: [...newHistoryChanges(spec), ...changes, ...runs], result: { id } };
 });
 
 /** Warns if the request changes how a scheduled job backs up, because that also applies to its later runs. */
@@ -123,8 +123,8 @@ function newHistory(view: View, volume: string, now: number): Change {
 /** Returns the job's spec with the request's settings. Without `schedule`, the spec also forces a run. */
 function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service): ServiceSpec {
   const before = backupPlanOf(spec.TaskTemplate);
-  const ofRecovery = isRecoveryOn(view) ? recoveryOf(view)?.settings.secret : undefined;
-  const secret = body.secret || before?.secret || ofRecovery;
+  const recoverySecret = isRecoveryOn(view) ? recoveryOf(view)?.settings.secret : undefined;
+  const secret = body.secret || before?.secret || recoverySecret;
   if (!secret)
     throw daemonFault(
       'InvalidArgument',
@@ -155,16 +155,16 @@ function mountsFor(
       return own === undefined || own === job;
     };
     // The volumes that this job could cover: those whose data is only on this node, and that have no other job.
-    const free = [...view.list('home')]
+    const eligible = [...view.list('home')]
       .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
       .flatMap(({ id }) => (id === volume || hasNoOtherJob(id) ? id : []));
     // A bind-mounted directory may be very large, so it may need the user's consent before its first backup.
-    const included = free.filter(
+    const included = eligible.filter(
       (id) => !view.get('home', id)?.isExcluded && (id === volume || !awaitsConsent(view, id)),
     );
     const group = writtenTogether(included, volumeUses(view)).find((one) => one.includes(volume));
-    const retained = present.filter((name) => free.includes(name));
-    const keepOf = (name: string): string | undefined => {
+    const retained = present.filter((name) => eligible.includes(name));
+    const retentionOf = (name: string): string | undefined => {
       const before = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find(
         ({ Source }) => Source === name,
       );
@@ -175,7 +175,7 @@ function mountsFor(
         : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);
     };
     return [...new Set([...retained, volume, ...(group ?? [])])].map((name, i) =>
-      jobMount(name, i, keepOf(name)),
+      jobMount(name, i, retentionOf(name)),
     );
   }
   const others = present.filter((name) => name !== volume);

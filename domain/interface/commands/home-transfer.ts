@@ -182,14 +182,14 @@ function replaceData(
   ctx: Context,
   source: TransferSource,
 ): Decision {
-  const [old, other] = homesOf(home);
+  const [currentHome, secondHome] = homesOf(home);
   const mayOverwrite = body.overwrite;
-  if (other !== undefined)
+  if (secondHome !== undefined)
     throw refuse(`volume ${home.id} is split: choose one copy with "natswarm volume adopt" first`);
-  if (old?.state === 'live' && !isDown(view.node(old.nodeId)) && !mayOverwrite)
-    throw refuse(liveDataText(view, home, old, source));
+  if (currentHome?.state === 'live' && !isDown(view.node(currentHome.nodeId)) && !mayOverwrite)
+    throw refuse(liveDataText(view, home, currentHome, source));
   const id = ctx.newId();
-  const to = targetIn(body) || (old?.nodeId ?? '');
+  const to = targetIn(body) || (currentHome?.nodeId ?? '');
   const change = beginTransfer(view, home, { id, source, to, mayOverwrite });
   const warnings = [
     // during a recovery, the nodes are paused and lack their labels

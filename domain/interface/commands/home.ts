@@ -66,15 +66,15 @@ export function copyToAdopt(
   const where = `node ${hostOfNode(view, nodeId)}`;
   const all = home.copies.filter((copy) => copy.nodeId === nodeId);
   // Only a spare has `volume`. The copy without it is the Docker volume that tasks on the node mount.
-  const own = all.find(({ volume }) => volume === undefined);
+  const mainCopy = all.find(({ volume }) => volume === undefined);
   const spares = all.filter((copy) => copy.volume && isAdoptable(copy));
   if (name !== '' && name !== home.id) {
     const spare = all.find(({ volume }) => volume === name);
     if (spare) return spare;
     throw refuse(`${where} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`);
   }
-  if (name !== '' || (own && own.state !== 'missing')) return own;
-  if (spares.length === 0) return own ?? all[0];
+  if (name !== '' || (mainCopy && mainCopy.state !== 'missing')) return mainCopy;
+  if (spares.length === 0) return mainCopy ?? all[0];
   if (spares.length === 1) return spares[0];
   throw refuse(
     `${where} has the copies ${listed(spares.map(({ volume = '' }) => volume))}: choose one with --copy`,
@@ -114,8 +114,9 @@ export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, bo
   requireStorageNode(view, to);
   const path = pathOfDirectory(home.id);
   const isUntracked = path !== undefined && slotsMounting(view, home.id).length === 0;
-  const ofPath = isUntracked ? pathAdoption(view, path, to) : undefined;
-  if (ofPath && homesOf(home).length === 0) return { changes: ofPath, result: { warnings: [] } };
+  const pathChanges = isUntracked ? pathAdoption(view, path, to) : undefined;
+  if (pathChanges && homesOf(home).length === 0)
+    return { changes: pathChanges, result: { warnings: [] } };
   const copy = copyToAdopt(view, home, to, body.copy);
   if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
     throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);
@@ -141,7 +142,7 @@ export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, bo
   return {
     changes: [
       putHome(adopted(home, target, ctx.now)),
-      ...(ofPath ?? []),
+      ...(pathChanges ?? []),
       ...evictions(others),
       ...pinsFollowing(view, home.id, to, ctx.now),
     ],

@@ -20,8 +20,8 @@ import { objectNotFound } from './faults.ts';
  * Managers send these commands for their clients, and have checked the requests against domain/interface/operations/consumer.ts.
  */
 
-const named = { client: field.id, name: field.id } as const;
-const held = { ...named, holder: field.id } as const;
+const leaseFields = { client: field.id, name: field.id } as const;
+const holderFields = { ...leaseFields, holder: field.id } as const;
 const purpose = v.picklist(leasePurposes, 'a purpose');
 /** A position in the swarm's log: the index of a record, and optionally one of that record's events. */
 const place = v.object({ after: field.whole, part: v.optional(field.whole) });
@@ -39,7 +39,7 @@ const withConsumer = ({ id }: Lease, consumer: ConsumerState): Decision =>
 export const leaseHold: Command = command(
   'lease.hold',
   {
-    ...held,
+    ...holderFields,
     purpose,
     leaseMs: field.whole,
     task: v.optional(field.id),
@@ -50,7 +50,7 @@ export const leaseHold: Command = command(
     const id = leaseId(client, use, name);
     const before = view.get('lease', id);
     if (before?.holder !== undefined) return { changes: [], result: { holder: before.holder.id } };
-    if (before === undefined) checkNew(view, client, use === 'consumer');
+    if (before === undefined) checkNewLease(view, client, use === 'consumer');
     const known = before?.consumer ?? { position: requirePositionInLog(view, start), movedAt: now };
     const object = {
       id,
@@ -64,7 +64,7 @@ export const leaseHold: Command = command(
   },
 );
 
-function checkNew(view: View, client: string, isConsumer: boolean): void {
+function checkNewLease(view: View, client: string, isConsumer: boolean): void {
   if (ownerOf(view, client) === undefined) throw objectNotFound('client', client);
   const own = [...view.where('lease', 'client', client)];
   const reached = (limit: string): Fault =>
@@ -86,7 +86,7 @@ function requirePositionInLog(
 
 export const leaseRelease: Command = command(
   'lease.release',
-  { ...held, purpose },
+  { ...holderFields, purpose },
   (view, _ctx, { client, purpose: use, name, holder }) => {
     const lease = view.get('lease', leaseId(client, use, name));
     return lease?.holder?.id === holder ? done(releaseLease(lease)) : done();
@@ -96,7 +96,7 @@ export const leaseRelease: Command = command(
 /** Acknowledges an event and all before it. The position never moves back, so a repetition does no harm. */
 export const consumerAck: Command = command(
   'consumer.ack',
-  { ...held, event: eventId },
+  { ...holderFields, event: eventId },
   (view, { now }, { client, name, holder, event }) => {
     const lease = leaseHeldBy(view, client, 'consumer', name, holder);
     const { failure: _, stalledSince: __, ...state } = lease.consumer as ConsumerState;
@@ -111,7 +111,7 @@ export const consumerAck: Command = command(
 /** Records why the holder cannot handle an event. The next acknowledgement clears that. */
 export const consumerFail: Command = command(
   'consumer.fail',
-  { ...held, event: eventId, error: field.text },
+  { ...holderFields, event: eventId, error: field.text },
   (view, _ctx, { client, name, holder, event, error }) => {
     const lease = leaseHeldBy(view, client, 'consumer', name, holder);
     const state = lease.consumer as ConsumerState;
@@ -128,7 +128,7 @@ export const consumerFail: Command = command(
 export const consumerNote: Command = command(
   'consumer.note',
   {
-    ...named,
+    ...leaseFields,
     seen: field.raw,
     emptyUpTo: v.optional(place),
     stalledSince: v.optional(field.whole),
@@ -143,15 +143,19 @@ export const consumerNote: Command = command(
   },
 );
 
-export const consumerRemove: Command = command('consumer.remove', named, (view, _ctx, body) => {
-  const id = leaseId(body.client, 'consumer', body.name);
-  const lease = view.get('lease', id);
-  if (lease === undefined) throw new Fault('NotFound', `consumer ${body.name} not found`);
-  // The holder would recreate the consumer, and skip the events that it has not handled yet.
-  if (lease.holder !== undefined)
-    throw new Fault(
-      'FailedPrecondition',
-      `consumer ${body.name} is in use by ${lease.holder.id}: stop all copies of its program first`,
-    );
-  return done({ op: 'delete', kind: 'lease', id });
-});
+export const consumerRemove: Command = command(
+  'consumer.remove',
+  leaseFields,
+  (view, _ctx, body) => {
+    const id = leaseId(body.client, 'consumer', body.name);
+    const lease = view.get('lease', id);
+    if (lease === undefined) throw new Fault('NotFound', `consumer ${body.name} not found`);
+    // The holder would recreate the consumer, and skip the events that it has not handled yet.
+    if (lease.holder !== undefined)
+      throw new Fault(
+        'FailedPrecondition',
+        `consumer ${body.name} is in use by ${lease.holder.id}: stop all copies of its program first`,
+      );
+    return done({ op: 'delete', kind: 'lease', id });
+  },
+);

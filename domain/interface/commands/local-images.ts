@@ -43,8 +43,8 @@ export function withLocalImages(
 ): ServiceSpec {
   const { TaskTemplate } = spec;
   const { Image } = TaskTemplate.ContainerSpec;
-  const isSame = before?.TaskTemplate.ContainerSpec.Image === Image;
-  const known = (isSame && before.TaskTemplate.ContainerSpec.LocalImages) || [];
+  const hasSameImageName = before?.TaskTemplate.ContainerSpec.Image === Image;
+  const known = (hasSameImageName && before.TaskTemplate.ContainerSpec.LocalImages) || [];
   const found = mayReferToOtherImage(before, Image, TaskTemplate.ForceUpdate)
     ? imagesIn(given)
     : known;

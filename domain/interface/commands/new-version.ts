@@ -46,26 +46,26 @@ export const renewCommandFor = (kind: DependencyKind): Command =>
       const { Name, Data } = dependencySpecFrom(kind, body.spec, '');
       const restore = body.restore;
       if (restore === '') checkData(kind, { Data });
-      const [known] = view.where(kind, 'name', Name.toLowerCase());
-      if (known === undefined) throw objectNotFound(kind, Name);
-      const { Driver } = known.spec;
+      const [current] = view.where(kind, 'name', Name.toLowerCase());
+      if (current === undefined) throw objectNotFound(kind, Name);
+      const { Driver } = current.spec;
       if (Driver !== undefined)
         throw invalid(
           `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
         );
-      const versions = versionsOf(view, kind, known);
+      const versions = versionsOf(view, kind, current);
       const restored = versions.find((version) => version.id === restore);
       if (restore !== '' && !restored) throw objectNotFound(kind, restore);
       // `kept`: the deploy brings a value that a rotation has replaced, so the current value stays.
-      if (body.deploy && !restored && contentChangeOf(ctx.sha256, known, Data) === 'kept')
-        return { changes: [], result: { id: known.id, services: [], kept: true } };
+      if (body.deploy && !restored && contentChangeOf(ctx.sha256, current, Data) === 'kept')
+        return { changes: [], result: { id: current.id, services: [], kept: true } };
       // The version that has the name afterwards. Unchanged data adds no version.
-      const id = restore || (known.spec.Data === Data ? known.id : ctx.newId());
-      const withdraws = kind === 'secret' && !body.deploy && id !== known.id;
+      const id = restore || (current.spec.Data === Data ? current.id : ctx.newId());
+      const withdraws = kind === 'secret' && !body.deploy && id !== current.id;
       // The digests of the values that rotations have replaced, by which later deploys are recognized as outdated.
       const rotatedValues = withdraws
-        ? rotatedValuesAfter(ctx.sha256, known, restored?.spec.Data ?? Data)
-        : known.rotatedValues;
+        ? rotatedValuesAfter(ctx.sha256, current, restored?.spec.Data ?? Data)
+        : current.rotatedValues;
       // An update would run a plain job again. Job templates and scheduled jobs are safe to update.
       const users = body.noRoll
         ? []
@@ -74,23 +74,24 @@ export const renewCommandFor = (kind: DependencyKind): Command =>
               (!isJob(service) ||
                 isJobTemplate(service.spec) ||
                 scheduleOf(service.spec) !== undefined) &&
-              usesOther(service.spec, kind, known.spec.Name, id),
+              usesOther(service.spec, kind, current.spec.Name, id),
           );
-      const made: Change = restore
+      const newVersionChange: Change = restore
         ? patchOf(kind, id, { replacedBy: undefined, isWithdrawn: undefined, rotatedValues })
         : {
             op: 'put',
             kind,
-            object: compact({ id, spec: { ...known.spec, Data }, rotatedValues }),
+            object: compact({ id, spec: { ...current.spec, Data }, rotatedValues }),
           };
       const updates = users.map((service) =>
-        withSpec(service, withVersion(service.spec, kind, known.spec.Name, id), ctx.now),
+        withSpec(service, withVersion(service.spec, kind, current.spec.Name, id), ctx.now),
       );
-      const warnings = kind === 'secret' && restore === '' ? secretWarnings(view, known, Data) : {};
+      const warnings =
+        kind === 'secret' && restore === '' ? secretWarnings(view, current, Data) : {};
       // An older version stays if a service or task uses it, a release may roll back to it, or `keep` asks for it. The rest is deleted.
       const old = versions.filter((version) => version.id !== id);
       const held = withdraws ? [] : heldByReleases(view, old);
-      const retained = body.keep ? [...held, known] : held;
+      const retained = body.keep ? [...held, current] : held;
       const used = idsInUse(view, new Set(users));
       const retired = old.flatMap((version): readonly Change[] =>
         used.has(version.id) || retained.includes(version)
@@ -98,7 +99,7 @@ export const renewCommandFor = (kind: DependencyKind): Command =>
           : [{ op: 'delete', kind, id: version.id }],
       );
       return {
-        changes: [...(id === known.id ? [] : [made]), ...updates, ...retired],
+        changes: [...(id === current.id ? [] : [newVersionChange]), ...updates, ...retired],
         result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
       };
     },

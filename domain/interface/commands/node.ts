@@ -75,8 +75,8 @@ export const nodeUpdate: Command = command(
     checkSpecVersion(node, body.version);
     const fields = { spec, ...roleAfter(node, spec) };
     const isChanged = spec.Availability !== node.spec.Availability;
-    const isWithdrawn = isChanged && spec.Availability !== 'active';
-    const result = isWithdrawn
+    const isPausedOrDrained = isChanged && spec.Availability !== 'active';
+    const result = isPausedOrDrained
       ? nodeWarnings(view, node.id, conditionOf({ ...node, spec }), spec.Availability === 'drain')
       : {};
     return { changes: [{ op: 'patch', kind: 'node', id: node.id, fields }], result };

@@ -82,12 +82,12 @@ export const recoveryEnable: Command = command(
     const { now } = ctx;
     // A swarm that enabled recovery before bind-mounted directories were tracked does not back them up until this command runs again.
     const gainsDirectories = [...view.list('home')].some(({ id }) => awaitsConsent(view, id));
-    const begins =
+    const backsUpNow =
       before?.enabledAt === undefined ||
       before.settings.secret !== settings.secret ||
       gainsDirectories;
     // Unless a backup begins now, a future `nextRunAt` is cleared, so that it is computed again from the new schedule.
-    const fields = begins
+    const fields = backsUpNow
       ? {
           settings,
           enabledAt: before?.enabledAt ?? now,

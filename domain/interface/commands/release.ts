@@ -119,9 +119,9 @@ export const releaseSubmit: Command = command(
     if (known) return known;
     if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
     const draft = new Draft(view, ctx);
-    const found = contentOf(view, stack);
-    if (historyOf(view, stack).length === 0 && found.services.length > 0)
-      recordFirst(draft, stack, found);
+    const contentBefore = contentOf(view, stack);
+    if (historyOf(view, stack).length === 0 && contentBefore.services.length > 0)
+      recordFirst(draft, stack, contentBefore);
     const recorded = recordDrift(draft, stack);
     const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
     // The services that do not run even before this deploy. An automatic rollback does not insist that they run.
@@ -161,24 +161,29 @@ export const releaseSubmit: Command = command(
       current &&
       isGood(current) &&
       recorded.length === 0 &&
-      [found, content].every((one) => isSameContent(one, current.content));
+      [contentBefore, content].every((one) => isSameContent(one, current.content));
     const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
     // The content that an automatic rollback restores, if one was requested.
-    const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, found));
+    const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, contentBefore));
     const work = {
       isDetached: body.detach === true && !before,
       pruned,
       created,
-      unchanged: unchangedIn(view, stack, [content, stable ?? found], ctx.now),
+      unchanged: unchangedIn(view, stack, [content, stable ?? contentBefore], ctx.now),
       ...(before && { before, broken }),
     };
-    const own = {
+    const releaseFields = {
       content,
       work,
       ...compact({ commit: shortText(body.commit), returnsTo }),
       ...(isRepeat && { isRepeat }),
     };
-    return beginRelease(view, body, { command: 'release.submit', draft, own, steps });
+    return beginRelease(view, body, {
+      command: 'release.submit',
+      draft,
+      own: releaseFields,
+      steps,
+    });
   },
 );
 
@@ -203,7 +208,7 @@ export const releaseCheck: Command = command(
 );
 
 /** Limits of the deploy queue. A place in it lasts for `ms` after each request, and is renewed when a third of that has passed. */
-const waiting = { ms: 15_000, most: 100 } as const;
+const queueLimits = { ms: 15_000, most: 100 } as const;
 
 /** Takes or renews a place in the stack's deploy queue, and returns how many deploys are ahead. */
 export const releaseWait: Command = command(
@@ -213,12 +218,15 @@ export const releaseWait: Command = command(
     const [key = '', newest] = [shortText(given), releasesOf(view, stack).at(-1)];
     const known = queueOf(view, stack, now);
     const own = known.find((one) => one.key === key);
-    if (!own && known.length >= waiting.most)
-      throw daemonFault('FailedPrecondition', `${waiting.most} deploys of ${stack} are waiting`);
+    if (!own && known.length >= queueLimits.most)
+      throw daemonFault(
+        'FailedPrecondition',
+        `${queueLimits.most} deploys of ${stack} are waiting`,
+      );
     const ahead = waitersBefore(view, stack, key, now).length;
-    const place = { key, until: now + waiting.ms };
+    const place = { key, until: now + queueLimits.ms };
     const queue = own ? known.with(known.indexOf(own), place) : [...known, place];
-    const isFresh = own && own.until - now > (waiting.ms * 2) / 3;
+    const isFresh = own && own.until - now > (queueLimits.ms * 2) / 3;
     const holder = blockingReleaseOf(view, stack, now);
     return {
       changes: newest && !isFresh ? [patchOf('release', newest.id, { queue })] : [],
@@ -277,11 +285,12 @@ export function rollbackOf(
   const last = releasesOf(view, stack).at(-1);
   // The last deploy has changed nothing if it was never applied, or if it repeated the current release and only lacked nodes.
   // A rollback without a number then leaves a healthy stack as it is (see `emptyRollback`).
-  const isBlameless =
+  const lastDeployChangedNothing =
     last &&
     last.restores === undefined &&
     (last.isUnapplied || isStrandedRepeat(view, last, ctx.now));
-  const mayStay = to === undefined && isBlameless && servicesOf(view, stack).length > 0;
+  const mayStay =
+    to === undefined && lastDeployChangedNothing && servicesOf(view, stack).length > 0;
   if (mayStay && current && !isFaulty(view, current, ctx.now))
     return emptyRollback(draft, current, last);
   // the recorded drift may push the oldest release out of the history
@@ -343,13 +352,18 @@ export const releaseRollback: Command = command(
     const unchanged = unchangedIn(view, body.id, [content], ctx.now);
     const work = { isDetached: body.detach === true, pruned, created: [], unchanged };
     const isRepeat = (isEmpty && isGood(target)) || undefined;
-    const own = {
+    const releaseFields = {
       content,
       work,
       restores: target.number,
       ...compact({ commit: target.commit, isRepeat }),
     };
     const given = isEmpty ? { ...body, ignoreImages: true } : body;
-    return beginRelease(view, given, { command: 'release.rollback', draft, own, steps });
+    return beginRelease(view, given, {
+      command: 'release.rollback',
+      draft,
+      own: releaseFields,
+      steps,
+    });
   },
 );

@@ -15,14 +15,14 @@ export function networkIdOf(view: View, word: string): string {
   if (view.get('network', word) !== undefined) return word;
   const [named] = view.where('network', 'name', word);
   if (named !== undefined) return named.id;
-  const started: readonly Network[] =
+  const prefixMatches: readonly Network[] =
     word === '' ? [] : [...view.list('network')].filter(({ id }) => id.startsWith(word));
-  const [found, ...others] = started;
+  const [found, ...others] = prefixMatches;
   if (found === undefined) throw daemonFault('NotFound', `network ${word} not found`);
   if (others.length > 0)
     throw daemonFault(
       'InvalidArgument',
-      `network ${word} is ambiguous (${started.length} matches found)`,
+      `network ${word} is ambiguous (${prefixMatches.length} matches found)`,
     );
   return found.id;
 }

@@ -19,21 +19,27 @@ export function withProxyNetwork(view: View, id: string, spec: ServiceSpec): Ser
   const isRouted = checkHttpLabels(spec.Labels) !== undefined;
   checkDrainLabel(spec.Labels);
   const { Networks: given = [] } = spec.TaskTemplate;
-  const own = given.filter(({ Target }) => !isProxyNetwork(view, Target));
+  const attachments = given.filter(({ Target }) => !isProxyNetwork(view, Target));
   // There is nothing to do for a service without routes that is on no proxy network, or for the proxy's own service.
-  if ((!isRouted && own.length === given.length) || id === view.get('proxy', proxyId)?.serviceId)
+  if (
+    (!isRouted && attachments.length === given.length) ||
+    id === view.get('proxy', proxyId)?.serviceId
+  )
     return spec;
   if (isRouted)
-    own.push({
+    attachments.push({
       Target: networkFor(
         view,
         spec,
-        own.map(({ Target }) => Target),
+        attachments.map(({ Target }) => Target),
       ),
     });
   return {
     ...spec,
-    TaskTemplate: compact({ ...spec.TaskTemplate, Networks: own.length > 0 ? own : undefined }),
+    TaskTemplate: compact({
+      ...spec.TaskTemplate,
+      Networks: attachments.length > 0 ? attachments : undefined,
+    }),
   };
 }
 

@@ -123,14 +123,14 @@ export const serviceCreate: Command = command(
   (view, ctx, body) => {
     const isTaken = (name: string): boolean => view.serviceByName(name) !== undefined;
     const { jobDigest } = body;
-    const bare = convertServiceSpec(jobDigest ? oneOffSpec(view, body.spec) : body.spec, {
+    const converted = convertServiceSpec(jobDigest ? oneOffSpec(view, body.spec) : body.spec, {
       apiVersion: body.apiVersion,
       newName: () => newServiceName(ctx.random, isTaken),
       networkId: (word) => networkIdOf(view, word),
     });
     const id = ctx.newId();
-    const whole = withAuth(withProxyNetwork(view, id, bare), body.registryAuth);
-    const spec = withLocalImages(whole, undefined, body.images);
+    const withCredential = withAuth(withProxyNetwork(view, id, converted), body.registryAuth);
+    const spec = withLocalImages(withCredential, undefined, body.images);
     checkServiceSpec(spec);
     checkServiceLabelNames(spec);
     checkJob(view, spec, jobDigest !== '');
@@ -146,8 +146,8 @@ export const serviceCreate: Command = command(
         'AlreadyExists',
         `name conflicts with an existing object: service ${spec.Name} already exists`,
       );
-    const ofJob = { ...runFields(spec, undefined, ctx.now), ...(jobDigest && { jobDigest }) };
-    const object = { id, spec, specVersion: 1, ...claims, ...ofJob };
+    const jobFields = { ...runFields(spec, undefined, ctx.now), ...(jobDigest && { jobDigest }) };
+    const object = { id, spec, specVersion: 1, ...claims, ...jobFields };
     if (!body.byRelease) refuseForeignVolumes(view, object);
     requireOneDatabase(view, object);
     const change: Change = { op: 'put', kind: 'service', object };
@@ -291,7 +291,7 @@ export function recreateService(
  */
 export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): Command =>
   command('service.update', updateFields, (view, ctx, body) => {
-    const bare = convertServiceSpec(body.spec, {
+    const converted = convertServiceSpec(body.spec, {
       apiVersion: body.apiVersion,
       // An update without a name is refused as a renaming, as in Swarm.
       newName: () => 'unnamed',
@@ -300,8 +300,11 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     });
     const id = body.id;
     const service = existing('service', id, view.service(id));
-    const whole = withAuth(withProxyNetwork(view, id, bare), authFor(service, bare, body));
-    const spec = adjust(withLocalImages(whole, service.spec, body.images));
+    const withCredential = withAuth(
+      withProxyNetwork(view, id, converted),
+      authFor(service, converted, body),
+    );
+    const spec = adjust(withLocalImages(withCredential, service.spec, body.images));
     const rollback = isRollback(body);
     checkServiceSpec(spec, service.spec);
     checkServiceLabelNames(spec, service.spec, service.previousSpec);

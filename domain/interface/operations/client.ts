@@ -26,7 +26,7 @@ const client = v.object({
   IsService: v.exactOptional(v.boolean()),
 });
 /** What a bus client needs to connect: its certificate, the CA's roots, and the managers' addresses. */
-const grant = v.object({
+const credentials = v.object({
   ID: v.string(),
   Certificate: v.string(),
   Roots: v.string(),
@@ -34,7 +34,7 @@ const grant = v.object({
 });
 const keyRequest = 'a certificate request (PKCS#10, PEM) for its key';
 const onSocket = lenientFor('socket');
-const own = { ...lenientFor('any'), effect: 'read' } as const;
+const forAnyClient = { ...lenientFor('any'), effect: 'read' } as const;
 
 /** Operations that manage bus clients, and those that each client may call about itself. */
 export const clientOperations = {
@@ -67,7 +67,7 @@ export const clientOperations = {
     effect: 'change',
     http: { route: 'POST /natswarm/clients/create', body: 'spec', status: 201 },
     request: { spec: needs(objectOf<Record<string, unknown>>(), 'the client') },
-    response: grant,
+    response: credentials,
   },
   'client.certify': {
     ...onSocket,
@@ -75,7 +75,7 @@ export const clientOperations = {
     effect: 'change',
     http: { route: 'POST /natswarm/clients/{id}/renew', isCapitalized: true },
     request: { id, request: needs(text, keyRequest) },
-    response: grant,
+    response: credentials,
   },
   'client.remove': {
     ...onSocket,
@@ -94,21 +94,21 @@ export const clientOperations = {
     response: v.object({}),
   },
   'client.self': {
-    ...own,
+    ...forAnyClient,
     summary: 'the client’s own permissions, and the subjects that it may subscribe to',
     request: {},
     response: v.object({ ...spec.entries, Events: strings }),
   },
   'client.renew': {
-    ...own,
+    ...forAnyClient,
     summary:
       'a new `Certificate` for the client itself; without `request` only the managers’ `Roots` and `Servers`',
     effect: 'change',
     request: { request: takes(text, keyRequest) },
-    response: v.partial(grant),
+    response: v.partial(credentials),
   },
   'event.missed': {
-    ...own,
+    ...forAnyClient,
     summary: 'events after a log position or a time, oldest first',
     request: {
       after: takes(whole, 'the index of a response, or the last event’s'),
@@ -123,20 +123,20 @@ export const clientOperations = {
     }),
   },
   'actor.keep': {
-    ...own,
+    ...forAnyClient,
     summary: 'store the state of an actor that the client runs; without `state`, remove it',
     effect: 'change',
     request: { id, state: takes(objectOf(), 'the actor’s state'), holder: v.optional(holder) },
     response: v.object({}),
   },
   'actor.kept': {
-    ...own,
+    ...forAnyClient,
     summary: 'the stored state of this actor; null for none',
     request: { id },
     response: v.nullable(objectOf()),
   },
   'api.describe': {
-    ...own,
+    ...forAnyClient,
     summary: 'this description: an AsyncAPI document',
     request: {},
     response: objectOf(),

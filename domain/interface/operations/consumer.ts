@@ -31,7 +31,7 @@ const leaseMs = takes(
 );
 const event = needs(eventId, 'the event’s ID');
 
-const own = {
+const forAnyClient = {
   permission: 'any',
   effect: 'change',
 } as const;
@@ -61,7 +61,7 @@ export const consumerView = v.object({
  */
 export const consumerOperations = {
   'consumer.hold': {
-    ...own,
+    ...forAnyClient,
     summary:
       'create a consumer if it is new, and acquire or renew its lease; `Held` is false for a standby',
     request: {
@@ -79,7 +79,7 @@ export const consumerOperations = {
     response: hold,
   },
   'consumer.pull': {
-    ...own,
+    ...forAnyClient,
     summary: 'the oldest events that the consumer has not acknowledged',
     effect: 'read',
     request: {
@@ -93,46 +93,46 @@ export const consumerOperations = {
     response: v.object({ events: v.array(objectOf()), isMore: v.boolean() }),
   },
   'consumer.ack': {
-    ...own,
+    ...forAnyClient,
     summary: 'acknowledge an event, and all before it',
     request: { id, holder, event },
     response: none,
   },
   'consumer.fail': {
-    ...own,
+    ...forAnyClient,
     summary: 'report that an event could not be handled; it stays unacknowledged',
     request: { id, holder, event, error: needs(text, 'the cause, for `natswarm client inspect`') },
     response: none,
   },
   'consumer.release': {
-    ...own,
+    ...forAnyClient,
     summary: 'give up the lease, so that a standby takes over at once',
     request: { id, holder },
     response: none,
   },
   'consumer.list': {
-    ...own,
+    ...forAnyClient,
     summary: 'the client’s consumers, with their holders and lag',
     effect: 'read',
     request: {},
     response: v.array(consumerView),
   },
   'consumer.remove': {
-    ...own,
+    ...forAnyClient,
     summary: 'delete a consumer that has no holder, and its position',
     effect: 'destroy',
     request: { id },
     response: none,
   },
   'actor.hold': {
-    ...own,
+    ...forAnyClient,
     summary:
       'acquire or renew the lease that lets one copy of a program run a client actor; `Held` is false while another copy has it',
     request: { id, holder, leaseMs },
     response: hold,
   },
   'actor.release': {
-    ...own,
+    ...forAnyClient,
     summary: 'give up the lease of an actor',
     request: { id, holder },
     response: none,

@@ -84,24 +84,27 @@ function unknownFields(
   const isLenient = ignoresUnknown === 'everywhere' || ignoresUnknown === transport;
   const isSet = (field: string): boolean => given[field] !== undefined;
   // The fields that an unknown name may have meant: those that are not set, unless one of their alternatives (`needsOneOf`) is.
-  const absent = fields.filter(
+  const unsetFields = fields.filter(
     (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),
   );
   // the SDK sends a key with every request
   const known = transport === 'bus' ? [...fields, 'idempotencyKey'] : fields;
   // If one field is the whole HTTP body, a client may put another field inside it by mistake. Only that field's name is reported there.
-  const inWhole = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
-  const others = [
+  const keysInBodyField = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
+  const unknownKeys = [
     ...Object.keys(given).flatMap((key) => (known.includes(key) ? [] : { key, place: '' })),
     ...inQuery.map((key) => ({ key, place: ' in the query' })),
-    ...inWhole.flatMap((key) =>
-      nearest(key, absent, 0) ? { key, place: ` in the ${http?.body}` } : [],
+    ...keysInBodyField.flatMap((key) =>
+      nearest(key, unsetFields, 0) ? { key, place: ` in the ${http?.body}` } : [],
     ),
   ];
   // A destructive operation checks every unknown field, because any of them may be a typo.
-  for (const { key, place } of others.slice(0, effect === 'destroy' ? undefined : warningsMax)) {
+  for (const { key, place } of unknownKeys.slice(
+    0,
+    effect === 'destroy' ? undefined : warningsMax,
+  )) {
     const unknown = key.slice(0, nameLengthMax);
-    const suggested = suggestField(unknown, absent);
+    const suggested = suggestField(unknown, unsetFields);
     const hint = suggested && `; did you mean "${suggested}"${place && ', outside it'}?`;
     // without the misspelt field, the operation could hit other data than the client means
     if (!isLenient || (suggested !== undefined && effect === 'destroy'))

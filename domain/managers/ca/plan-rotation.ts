@@ -50,7 +50,7 @@ export function planRotation(view: View, ctx: RotationContext): RotationPlan {
       reasons: [{ kind: 'clients-renewing' }],
     };
   return {
-    ...(rootRotation === undefined ? dropFormerRoots(cluster, ctx) : finish(cluster, ctx)),
+    ...(rootRotation === undefined ? dropFormerRoots(cluster, ctx) : finishRotation(cluster, ctx)),
     renew: [],
   };
 }
@@ -82,7 +82,7 @@ function nextBatch(unrenewed: readonly Node[], now: number): RotationPlan {
 }
 
 /** Completes a rotation: the new root replaces the old one, and the swarm gets new join tokens. */
-function finish({ id, rootRotation }: Cluster, ctx: RotationContext): Plan {
+function finishRotation({ id, rootRotation }: Cluster, ctx: RotationContext): Plan {
   if (rootRotation === undefined) return { changes: [] };
   const { certPem, keyPem } = rootRotation;
   const tokens = {

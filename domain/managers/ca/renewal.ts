@@ -38,7 +38,7 @@ export function renewalOf(
   wanted: WantedCertificate,
   random: number,
 ): Renewal {
-  if (wanted.issuer !== undefined && !isSame(held.issuer, wanted.issuer))
+  if (wanted.issuer !== undefined && !isSameIssuer(held.issuer, wanted.issuer))
     return { at: 0, reason: 'issuer' };
   if (wanted.role !== undefined && wanted.role !== held.role) return { at: 0, reason: 'role' };
   return { at: renewAt(held, random), reason: 'age' };
@@ -61,7 +61,7 @@ function timeAtFraction({ notBefore, notAfter }: Validity, share: number): numbe
   return Math.round(from + (notAfter - from) * share);
 }
 
-const isSame = (a: IssuerId, b: IssuerId): boolean =>
+const isSameIssuer = (a: IssuerId, b: IssuerId): boolean =>
   a.subject === b.subject && a.publicKey === b.publicKey;
 
 /**
@@ -74,9 +74,9 @@ export function renewalRetryAt(
   now: number,
   random: number,
 ): number {
-  const spread = backoffMs(retry, Math.max(1, failures), 1 - random);
+  const delayMs = backoffMs(retry, Math.max(1, failures), 1 - random);
   const left = notAfter - now;
   return Math.round(
-    now + (left > 0 ? Math.min(spread, Math.max(retry.firstMs, left / 2)) : spread),
+    now + (left > 0 ? Math.min(delayMs, Math.max(retry.firstMs, left / 2)) : delayMs),
   );
 }

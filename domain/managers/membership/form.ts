@@ -87,13 +87,15 @@ export const routePeers = (view: View): readonly RoutePeer[] =>
 /** Returns the changes that start a generation. In a standalone one, the other managers become workers, and can rejoin as such. */
 export function enterGeneration(view: View, self: string, form: LogForm): readonly Change[] {
   const cluster = view.cluster();
-  const now = cluster?.log ?? firstForm;
+  const recorded = cluster?.log ?? firstForm;
   // Nothing changes if the state already records this generation, and has not closed it.
-  if (cluster === undefined || (now.generation === form.generation && !('next' in now))) return [];
-  const left = form.form === 'several' ? [] : placedManagers(view).filter(({ id }) => id !== self);
+  if (cluster === undefined || (recorded.generation === form.generation && !('next' in recorded)))
+    return [];
+  const otherManagers =
+    form.form === 'several' ? [] : placedManagers(view).filter(({ id }) => id !== self);
   return [
     { op: 'patch', kind: 'cluster', id: cluster.id, fields: { log: form } },
-    ...left.map((node) => membershipEnded(node, staysManager(node) ? node.spec : worker)),
+    ...otherManagers.map((node) => membershipEnded(node, staysManager(node) ? node.spec : worker)),
   ];
 }
 

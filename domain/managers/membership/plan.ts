@@ -110,12 +110,17 @@ function planClustered(
   const unknown = survey.servers.find((server) => isUnknownServer(view, server, survey.servers));
   if (unknown !== undefined) return { step: 'forget', server: unknown.peer };
   // A server whose node is no longer a manager is still online. It can be removed once it has stopped.
-  const left = survey.servers.find(({ nodeId }) => nodeId !== '' && isGone(view, nodeId));
-  if (left !== undefined) return wait({ kind: 'log-server-stopping', node: left.nodeId });
-  const departures = inOrder(going, survey).map((node): MemberStep => {
-    const others = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
+  const formerManagerServer = survey.servers.find(
+    ({ nodeId }) => nodeId !== '' && isGone(view, nodeId),
+  );
+  if (formerManagerServer !== undefined)
+    return wait({ kind: 'log-server-stopping', node: formerManagerServer.nodeId });
+  const departures = begunRemovalsFirst(going, survey).map((node): MemberStep => {
+    const otherVoters = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
     // If only one voter would remain, the log becomes standalone instead of losing a server.
-    return others.length === 1 ? { step: 'close', form: 'alone' } : planDeparture(node, survey);
+    return otherVoters.length === 1
+      ? { step: 'close', form: 'alone' }
+      : planDeparture(node, survey);
   });
   const [first, ...more] = departures;
   if (first !== undefined && first.step !== 'wait') return first;
@@ -125,8 +130,8 @@ function planClustered(
   const step = planReplicas(survey);
   if (step.step !== 'none' || survey.leader !== self) return step;
   // Nothing else is left to do, but this node leads both the swarm and the log. Another server should lead the log if one is online.
-  const others = survey.servers.some(({ nodeId, online }) => nodeId !== self && online);
-  return others && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
+  const isAnotherOnline = survey.servers.some(({ nodeId, online }) => nodeId !== self && online);
+  return isAnotherOnline && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
 }
 
 /** Adapts the number of copies. Servers that are offline keep theirs until they return or are demoted. */
@@ -144,13 +149,13 @@ function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep
  * group first, so the group never depends on a server of a worker.
  */
 function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
-  const own = survey.servers.find(({ nodeId }) => nodeId === node.id);
-  if (own === undefined) return { step: 'release', nodeId: node.id };
+  const nodeServer = survey.servers.find(({ nodeId }) => nodeId === node.id);
+  if (nodeServer === undefined) return { step: 'release', nodeId: node.id };
   const members = survey.servers.length;
-  const rest = survey.servers.filter((server) => server !== own);
+  const rest = survey.servers.filter((server) => server !== nodeServer);
   const up = rest.filter(({ online }) => online).length;
   // a stalled server may not vote, and the group would never settle with it
-  const isWorking = own.online && node.manager.stall === undefined;
+  const isWorking = nodeServer.online && node.manager.stall === undefined;
   // the present group must agree on the removal, and the remaining one must work
   const needed = Math.max(majorityOf(members) - (isWorking ? 1 : 0), majorityOf(members - 1));
   const copies = rest.filter(({ copy }) => copy !== 'none').length;
@@ -160,7 +165,7 @@ function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
   // a manager that is promoted again must know that this membership has ended, whichever leader removes the server
   const forget: MemberStep =
     node.manager.leaving === true
-      ? { step: 'forget', server: own.peer }
+      ? { step: 'forget', server: nodeServer.peer }
       : { step: 'mark-leaving', nodeId: node.id };
   if (!isWorking) return forget;
   if (survey.unsettledUp !== undefined) return waitSettled(survey.unsettledUp);
@@ -170,7 +175,10 @@ function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
 }
 
 /** Continues begun removals first: managers whose server has left, then those marked as leaving. */
-function inOrder(going: readonly PlacedManager[], survey: LogSurvey): readonly PlacedManager[] {
+function begunRemovalsFirst(
+  going: readonly PlacedManager[],
+  survey: LogSurvey,
+): readonly PlacedManager[] {
   const rank = (node: PlacedManager): number =>
     hasLeft(node, survey) ? 0 : node.manager.leaving === true ? 1 : 2;
   return [...going].sort((a, b) => rank(a) - rank(b));
@@ -182,12 +190,12 @@ const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
 
 /** Explains why the node's server does not have the log yet; returns undefined if it has. */
 export function missingReplicaReason(survey: LogSurvey, nodeId: string): string | undefined {
-  const own = survey.servers.find((server) => server.nodeId === nodeId && server.online);
-  if (own === undefined) return 'its nats-server has not joined the JetStream cluster yet';
-  if (own.copy === 'current' || own.hasAllRecords === true) return undefined;
+  const nodeServer = survey.servers.find((server) => server.nodeId === nodeId && server.online);
+  if (nodeServer === undefined) return 'its nats-server has not joined the JetStream cluster yet';
+  if (nodeServer.copy === 'current' || nodeServer.hasAllRecords === true) return undefined;
   const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
-  if (own.copy === 'none' && copies >= replicasMax) return undefined;
-  return own.copy === 'behind'
+  if (nodeServer.copy === 'none' && copies >= replicasMax) return undefined;
+  return nodeServer.copy === 'behind'
     ? 'its state log replica is catching up'
     : `it is waiting for a state log replica${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;
 }

@@ -63,6 +63,9 @@ const rollbackText = (seen: string): string =>
 export function laterMark(seen: DiskMark | undefined, reported: DiskMark): DiskMark {
   if (seen === undefined || reported.number > seen.number) return reported;
   if (reported.number < seen.number || reported.id !== seen.id) return seen;
-  const [before = 0, now = 0] = [seen.generation, reported.generation];
-  return now > before || (now === before && reported.kept > seen.kept) ? reported : seen;
+  const [knownGeneration = 0, reportedGeneration = 0] = [seen.generation, reported.generation];
+  return reportedGeneration > knownGeneration ||
+    (reportedGeneration === knownGeneration && reported.kept > seen.kept)
+    ? reported
+    : seen;
 }

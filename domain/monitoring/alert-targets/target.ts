@@ -25,7 +25,7 @@ const isAddress = (text: string): boolean => /^[^\s@<>,;"]+@[^\s@<>,;"]+$/.test(
 
 type Variables = ReadonlyMap<string, string>;
 /** The fields of a target that decide how its secret is parsed. */
-type Reader = Pick<AlertTarget, 'type' | 'syntax'>;
+type ParseSettings = Pick<AlertTarget, 'type' | 'syntax'>;
 
 /** Parses a value as natswarm 0.1 did: comments and extra spaces are part of it. */
 const literalValue = (raw: string): string => unquoted(raw.replace(/^ /, ''));
@@ -48,7 +48,7 @@ function variablesIn(lines: readonly EnvLine[], read: (raw: string) => string): 
  */
 const hasTruncatedLogin = (url: string): boolean =>
   /^smtps?:\/\/[^#/?]*[#/?].*@/i.test(url) || /^https?:\/\/[^#/?]*#.*@/i.test(url);
-const encodeLogin =
+const encodeLoginAdvice =
   'the login in the URL has special characters. Percent-encode them: # is %23, / is %2F, ? is %3F, % is %25';
 
 function isDecodable(text: string): boolean {
@@ -72,7 +72,7 @@ function destinationFrom(variables: Variables, given?: TargetType): Destination 
   if (!URL.canParse(get('URL')) || /\s/.test(get('URL')))
     throw invalid('the secret must be a URL, or have a line URL=…');
   const url = new URL(get('URL'));
-  if (!isDecodable(`${url.username}:${url.password}`)) throw invalid(encodeLogin);
+  if (!isDecodable(`${url.username}:${url.password}`)) throw invalid(encodeLoginAdvice);
   const type = given ?? typeOf(url);
   const protocol = type === 'smtp' ? 'smtp' : 'http';
   if (![`${protocol}:`, `${protocol}s:`].includes(url.protocol) || url.hostname === '')
@@ -101,7 +101,7 @@ export function destinationIn(text: string, given?: TargetType): Destination {
   const url = variables.get('URL') ?? '';
   // In `smtp://host?name=a@b`, the `@` belongs to a query parameter, and is not the end of a login.
   const hasAddressInQuery = URL.canParse(url) && /^\?\w+=.*@/.test(new URL(url).search);
-  if (hasTruncatedLogin(url) && !hasAddressInQuery) throw invalid(encodeLogin);
+  if (hasTruncatedLogin(url) && !hasAddressInQuery) throw invalid(encodeLoginAdvice);
   return destinationFrom(variables, given);
 }
 
@@ -109,7 +109,7 @@ export function destinationIn(text: string, given?: TargetType): Destination {
  * Returns the variables as natswarm 0.1 parsed them, because the receiver may depend on those values.
  * Returns undefined if a later version added the target, or if 0.1 could not use this text.
  */
-function legacyVariables(text: string, { type, syntax }: Reader): Variables | undefined {
+function legacyVariables(text: string, { type, syntax }: ParseSettings): Variables | undefined {
   if (syntax !== undefined) return undefined;
   try {
     // for 0.1, a lone CR did not end a comment
@@ -124,7 +124,7 @@ function legacyVariables(text: string, { type, syntax }: Reader): Variables | un
 }
 
 /** Parses the secret of an existing target, in the syntax of the version that added the target. */
-export function destinationFor(text: string, target: Reader): Destination {
+export function destinationFor(text: string, target: ParseSettings): Destination {
   const legacy = legacyVariables(text, target);
   return legacy ? destinationFrom(legacy, target.type) : destinationIn(text, target.type);
 }
@@ -145,7 +145,7 @@ const commentWarnings = (text: string): readonly string[] =>
     );
 
 const loginWarnings = (url = ''): readonly string[] =>
-  hasTruncatedLogin(url) ? [encodeLogin] : [];
+  hasTruncatedLogin(url) ? [encodeLoginAdvice] : [];
 
 /** Returns warnings about values that a target added by natswarm 0.1 probably misreads. */
 export function targetWarnings(view: View, target: AlertTarget): readonly string[] {
@@ -156,7 +156,7 @@ export function targetWarnings(view: View, target: AlertTarget): readonly string
 }
 
 /** Returns warnings for whoever adds a target or updates its secret. Throws if the target cannot use the text. */
-export function checkSecret(text: string, target: Reader): readonly string[] {
+export function checkSecret(text: string, target: ParseSettings): readonly string[] {
   const { type, url, signingKey } = destinationFor(text, target);
   const isLiteral = legacyVariables(text, target) !== undefined;
   const warnings = [...(isLiteral ? commentWarnings(text) : []), ...loginWarnings(url)];

@@ -32,19 +32,19 @@ export function bodyOf(
 ): string {
   if (alerts.length === 0) return 'This is a test. Alerts of this swarm will arrive here.';
   // A cut may split a surrogate pair, whose first half (`\p{Cs}`) is then dropped.
-  const cut = (text: string, most: number): string =>
-    text.length > most ? `${text.slice(0, most).replace(/\p{Cs}$/u, '')}…` : text;
-  const paragraph = (alert: Alert, most: number): string => {
+  const cut = (text: string, partLengthMax: number): string =>
+    text.length > partLengthMax ? `${text.slice(0, partLengthMax).replace(/\p{Cs}$/u, '')}…` : text;
+  const paragraph = (alert: Alert, partLengthMax: number): string => {
     const { title, text, next, since, ending } = alert;
     if (status !== 'resolved')
-      return `${cut(title, most)}\nSince ${timeText(since)}. ${cut(text, most)}\nNext: ${cut(next, Math.max(most, 100))}`;
+      return `${cut(title, partLengthMax)}\nSince ${timeText(since)}. ${cut(text, partLengthMax)}\nNext: ${cut(next, Math.max(partLengthMax, 100))}`;
     const times = `From ${timeText(since)} until ${timeText(at)}.`;
-    return `${verdictOf(alert)}: ${cut(title, most)}\n${ending ?? times}`;
+    return `${verdictOf(alert)}: ${cut(title, partLengthMax)}\n${ending ?? times}`;
   };
   // Shorten the limit for each part by a fifth until the whole text fits.
-  for (let most = 1_200; ; most = Math.floor(most * 0.8)) {
-    const text = alerts.map((alert) => paragraph(alert, most)).join('\n\n');
-    if (measure(text) <= lengthMax || most === 0) return text;
+  for (let partLengthMax = 1_200; ; partLengthMax = Math.floor(partLengthMax * 0.8)) {
+    const text = alerts.map((alert) => paragraph(alert, partLengthMax)).join('\n\n');
+    if (measure(text) <= lengthMax || partLengthMax === 0) return text;
   }
 }
 
@@ -70,7 +70,7 @@ export const webhookBody = ({ id, status, swarm, at, alerts }: Envelope): object
  * `text` is shown in notifications, and is escaped because `<…>` would be a mention or a link there.
  */
 export function slackBody(message: Envelope): object {
-  const plain = (text: string) => ({
+  const plainTextBlock = (text: string) => ({
     type: 'section',
     text: { type: 'plain_text', text, emoji: false },
   });
@@ -81,7 +81,7 @@ export function slackBody(message: Envelope): object {
   return {
     text: escaped,
     mrkdwn: false,
-    blocks: [plain(`[${message.swarm.name}] ${bodyOf(message, 2_900)}`)],
+    blocks: [plainTextBlock(`[${message.swarm.name}] ${bodyOf(message, 2_900)}`)],
   };
 }
 

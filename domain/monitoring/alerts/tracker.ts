@@ -80,10 +80,12 @@ export class AlertTracker {
 
   /** Returns the oldest subjects that still wait for an alert. Recent ones are left out, to save writes. */
   pending(open: readonly Alert[], now: number): readonly PendingSubject[] {
-    const named = namedIn(open);
+    const alertedSubjects = namedIn(open);
     return [...this.#sightings]
       .map(([subject, { kind, since }]) => ({ subject, kind, since }))
-      .filter(({ subject }) => !named.has(subject) && !this.#isOver(subject, now, waitMs.gone))
+      .filter(
+        ({ subject }) => !alertedSubjects.has(subject) && !this.#isOver(subject, now, waitMs.gone),
+      )
       .filter(({ since }) => now - since >= waitMs.lasted)
       .sort((a, b) => a.since - b.since)
       .slice(0, limits.alertsOpenMax);
@@ -98,17 +100,17 @@ export class AlertTracker {
     isSilenced: boolean,
   ): readonly Alert[] {
     const problems = found.filter(({ severity }) => severity !== 'notice');
-    const before = stored.map(upgraded);
-    this.#observe(view, problems, before, now);
-    const open = before.flatMap((alert) => this.#remainder(alert, now));
+    const migrated = stored.map(upgraded);
+    this.#observe(view, problems, migrated, now);
+    const open = migrated.flatMap((alert) => this.#remainder(alert, now));
     // a silence holds back new alerts; open ones still resolve
     if (isSilenced) return open;
     const covered = coveredBy(open, problems, now);
-    const fresh = problems
+    const uncovered = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)
       .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#earliest(one, 'since')) }));
-    for (const alert of this.#due(view, fresh, now)) {
+    for (const alert of this.#due(view, uncovered, now)) {
       const capacity =
         limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reservedForCritical);
       if (open.length < capacity) open.push(alert);
@@ -134,9 +136,9 @@ export class AlertTracker {
         sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
       }
     // the sightings of open alerts stay, because they time the recovery of their effects
-    const stored = namedIn(open);
+    const alertedSubjects = namedIn(open);
     for (const subject of sightings.keys())
-      if (!stored.has(subject) && this.#isOver(subject, now, waitMs.gone))
+      if (!alertedSubjects.has(subject) && this.#isOver(subject, now, waitMs.gone))
         sightings.delete(subject);
     this.#checkedAt = now;
   }
@@ -162,26 +164,28 @@ export class AlertTracker {
   }
 
   /** Returns the alerts that are due. A problem that results from another new one is listed in that one's alert. */
-  #due(view: View, fresh: readonly Dated[], now: number): readonly Alert[] {
+  #due(view: View, uncovered: readonly Dated[], now: number): readonly Alert[] {
     const effectsOf = (cause: Problem): readonly Problem[] =>
       listableEffects(
-        fresh.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))),
+        uncovered.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))),
       );
-    const due = fresh.filter((one) => this.#isDue(view, one, now));
-    const explained = new Set(fresh.flatMap(effectsOf));
-    const roots = due.filter((one) => !explained.has(one));
-    const named = new Set(roots.flatMap(effectsOf));
+    const due = uncovered.filter((one) => this.#isDue(view, one, now));
+    const allEffects = new Set(uncovered.flatMap(effectsOf));
+    const roots = due.filter((one) => !allEffects.has(one));
+    const listedEffects = new Set(roots.flatMap(effectsOf));
     // an effect waits for the alert of its cause, unless that cause is itself only an effect
     const awaitsCause = (one: Problem): boolean =>
-      fresh.some((cause) => !named.has(cause) && effectsOf(cause).includes(one));
+      uncovered.some((cause) => !listedEffects.has(cause) && effectsOf(cause).includes(one));
     // routine work may excuse the cause for longer than an outage may go unreported
     const hasWaitedEnough = ({ since }: Dated): boolean => now - since >= plannedMs.interrupted;
     // These effects are due, but no alert of this check lists them, because their cause is not due or is an effect itself.
-    const unnamed = due.filter((one) => explained.has(one) && !named.has(one));
-    const alone = unnamed.filter((one) => hasWaitedEnough(one) || !awaitsCause(one));
+    const unlistedEffects = due.filter((one) => allEffects.has(one) && !listedEffects.has(one));
+    const effectsWithOwnAlert = unlistedEffects.filter(
+      (one) => hasWaitedEnough(one) || !awaitsCause(one),
+    );
     return [
       ...roots.map((one) => alertOf(view, one, effectsOf(one), now)),
-      ...alone.map((one) => alertOf(view, one, [], now)),
+      ...effectsWithOwnAlert.map((one) => alertOf(view, one, [], now)),
     ];
   }
 

@@ -2,7 +2,7 @@ import type { LogChunk } from './frames.ts';
 import type { LogQuery } from './options.ts';
 
 /** The engine's time of the last line of a stream, and how many lines had exactly that time. */
-interface Last {
+interface LastLine {
   readonly time: string;
   count: number;
 }
@@ -23,11 +23,13 @@ const timeLengthMax = 35;
 export class LogPosition {
   readonly #requested: LogQuery;
   /** The last line that was read from each stream. */
-  readonly #last = new Map<LogChunk['stream'], Last>();
+  readonly #last = new Map<LogChunk['stream'], LastLine>();
   /** Lines to skip after an interruption; undefined when there are none. */
-  #repeated: { readonly lasts: Map<LogChunk['stream'], Last>; readonly until: bigint } | undefined;
+  #repeated:
+    | { readonly lasts: Map<LogChunk['stream'], LastLine>; readonly until: bigint }
+    | undefined;
   /** The time of the first line that the client got; undefined while it has none. */
-  #first: string | undefined;
+  #firstTime: string | undefined;
   /** All lines before this time of the node have arrived, ms. */
   #caughtUpAt: number | undefined;
 
@@ -41,7 +43,7 @@ export class LogPosition {
    */
   begin(): LogQuery {
     const requested = { ...this.#requested, timestamps: true };
-    if (this.#first === undefined) {
+    if (this.#firstTime === undefined) {
       if (this.#caughtUpAt === undefined) return requested;
       return {
         ...requested,
@@ -84,14 +86,14 @@ export class LogPosition {
 
   /** Records that there were no lines up to `at`, by the node's clock. */
   quiet(at: number): void {
-    if (this.#first === undefined) this.#caughtUpAt = at;
+    if (this.#firstTime === undefined) this.#caughtUpAt = at;
   }
 
   /** Returns the line for the client; undefined if the client already has it. */
   take({ stream, data }: LogChunk, time = timeOf(data)): LogChunk | undefined {
     if (time === undefined) return { stream, data };
     if (this.#isRepeated(stream, time)) return undefined;
-    this.#first ??= time;
+    this.#firstTime ??= time;
     const last = this.#last.get(stream);
     if (last?.time === time) last.count += 1;
     else this.#last.set(stream, { time, count: 1 });
@@ -108,7 +110,7 @@ export class LogPosition {
     }
     const last = lasts.get(stream);
     // a stream without lines so far begins at the first line of the other one
-    if (last === undefined) return time < logNanosOf(this.#first ?? text);
+    if (last === undefined) return time < logNanosOf(this.#firstTime ?? text);
     const order = time - logNanosOf(last.time);
     // Older lines are repeats. Of those with exactly the last line's time, only as many as the client has received are.
     if (order !== 0n || last.count === 0) return order < 0n;

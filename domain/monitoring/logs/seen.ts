@@ -1,6 +1,6 @@
 import type { TaskLine } from './merge.ts';
 
-interface Seen {
+interface ReadProgress {
   /** The time of the first line that was read; empty if the log was read from its start. */
   readonly first: string;
   readonly last: Partial<Record<TaskLine['stream'], Mark>>;
@@ -13,10 +13,10 @@ interface Mark {
 
 /** Tracks how far each task's log has been read, to drop the lines that a later stream repeats. It never compares two nodes' clocks. */
 export class SeenLines {
-  readonly #tasks = new Map<string, Seen>();
+  readonly #tasks = new Map<string, ReadProgress>();
 
   add({ task, time, stream, text }: TaskLine): void {
-    this.#of(task, time).last[stream] = { time, length: text.length };
+    this.#progressOf(task, time).last[stream] = { time, length: text.length };
   }
 
   /** Returns the time of the task's newest line that was read, if there is one. */
@@ -31,11 +31,11 @@ export class SeenLines {
   /** Returns a filter for a new stream, which passes the lines after those that were added, and adds them. */
   filter(): (line: TaskLine) => boolean {
     /** For each task, the marks that the stream has yet to pass. After that, even a clock that steps back hides no line. */
-    const ahead = new WeakMap<Seen, Seen['last']>();
+    const ahead = new WeakMap<ReadProgress, ReadProgress['last']>();
     return (line) => {
       const { task, time, stream, text } = line;
-      const seen = this.#of(task, '');
-      const marks = ahead.getOrInsertComputed(seen, (): Seen['last'] => {
+      const seen = this.#progressOf(task, '');
+      const marks = ahead.getOrInsertComputed(seen, (): ReadProgress['last'] => {
         // if none of a stream's lines was read, its old ones are those that a tail has left out
         const start = { time: seen.first, length: -1 };
         return { stdout: start, stderr: start, ...seen.last };
@@ -49,7 +49,7 @@ export class SeenLines {
     };
   }
 
-  #of(task: string, first: string): Seen {
+  #progressOf(task: string, first: string): ReadProgress {
     return this.#tasks.getOrInsertComputed(task, () => ({ first, last: {} }));
   }
 

@@ -33,19 +33,23 @@ export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined
   // A `home` record lists a volume's copies on the nodes, and `homesOf` returns those that tasks use.
   for (const home of homes)
     for (const copy of homesOf(home)) {
-      const [word, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
+      const [displayName, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
       const condition = conditionOf(view.node(copy.nodeId));
       // `condition` is undefined while the node is available. A `mark` shows that the data was moved away, so this copy is outdated.
       if (copy.mark && condition === undefined)
         return {
-          text: `volume ${word}, which is outdated on node ${host}`,
-          subject: volumeSubject(word),
+          text: `volume ${displayName}, which is outdated on node ${host}`,
+          subject: volumeSubject(displayName),
         };
       if (copy.state !== 'missing' && condition === undefined) continue;
       const where = condition
         ? ` ${onNode(host, condition)}`
         : `, which is missing on node ${host}`;
-      return { text: `volume ${word}${where}`, subject: volumeSubject(word), nodeId: copy.nodeId };
+      return {
+        text: `volume ${displayName}${where}`,
+        subject: volumeSubject(displayName),
+        nodeId: copy.nodeId,
+      };
     }
   for (const pin of pinnedPathsOf(view, task)) {
     const condition = conditionOf(view.node(pin.nodeId));

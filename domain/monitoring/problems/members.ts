@@ -25,14 +25,14 @@ export function withMembers(view: View, problems: readonly Found[], now: number)
       );
     const note = `In cluster ${quorum}, ${tallyText(members)}.`;
     all = [
-      ...all.map((problem) => (isAffected(problem) ? noted(problem, note) : problem)),
+      ...all.map((problem) => (isAffected(problem) ? withNote(problem, note) : problem)),
       ...crowdingNotices(view, quorum, now),
     ];
   }
   return all;
 }
 
-const noted = ({ why, alertText, ...rest }: Found, note: string): Found => ({
+const withNote = ({ why, alertText, ...rest }: Found, note: string): Found => ({
   ...rest,
   why: `${why} ${note}`,
   ...(alertText !== undefined && { alertText: `${alertText} ${note}` }),

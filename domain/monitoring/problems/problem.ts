@@ -97,7 +97,8 @@ export type Found = Pick<Problem, 'kind' | 'name' | 'what' | 'why'> & Partial<Pr
 
 /** Returns the extra subject of a service that is completely down, so that an open alert about some of its tasks does not hide that. */
 export const downSubject = (serviceId: string): string => `down/${serviceId}`;
-export const volumeSubject = (word: string): string => `volume-unavailable/volume ${word}`;
+export const volumeSubject = (displayName: string): string =>
+  `volume-unavailable/volume ${displayName}`;
 
 /** What one manager knows of its cluster. */
 export interface KnownState {

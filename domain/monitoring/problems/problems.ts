@@ -125,9 +125,9 @@ function problemsOfJob(view: View, job: Service, now: number): readonly Found[] 
   if (job.jobDigest !== undefined) return [];
   const retried = retriedJobProblems(view, job, now);
   // After a rollback of its stack, an unscheduled job does not run again, so its failure could never be resolved and is not reported.
-  const isOver = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
+  const isRolledBack = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
   // a run that keeps failing also holds the next ones up
-  const others = (isOver ? [] : jobProblems(view, job, now)).filter(
+  const others = (isRolledBack ? [] : jobProblems(view, job, now)).filter(
     ({ kind }) => kind !== 'run-missed' || retried.length === 0,
   );
   return [...retried, ...others];

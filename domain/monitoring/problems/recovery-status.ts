@@ -181,8 +181,8 @@ export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonl
       isOrphanedVolume(view, home) ||
       successorOf(view, home) !== undefined;
     // A directory that waits for the user's consent to its backup was reported under the names of its mounts before it was tracked.
-    const awaitsStep = awaitsConsent(view, home.id);
-    const uses = awaitsStep ? (labels.uses.get(home.id) ?? []) : [];
+    const needsConsent = awaitsConsent(view, home.id);
+    const uses = needsConsent ? (labels.uses.get(home.id) ?? []) : [];
     const formerNames = uses.map(({ service, mount }) => gapName(service, mount));
     return reason ? [{ name, reason, isExcluded: isAccepted || undefined, formerNames }] : [];
   });

@@ -15,10 +15,10 @@ const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
 /** Finds failed deploys: each stack's last release that changed it, and a later one that failed before it could change anything. */
 export const releaseProblems = (view: View, now: number): readonly Found[] =>
   [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
-    const [newest, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
-    if (newest === undefined) return [];
-    const unapplied = last?.isUnapplied && !newest.removedAt ? [last] : [];
-    return [newest, ...unapplied].flatMap((release) => problemOf(view, release, now));
+    const [lastApplied, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
+    if (lastApplied === undefined) return [];
+    const unapplied = last?.isUnapplied && !lastApplied.removedAt ? [last] : [];
+    return [lastApplied, ...unapplied].flatMap((release) => problemOf(view, release, now));
   });
 
 function problemOf(view: View, release: Release, now: number): readonly Found[] {

@@ -48,7 +48,9 @@ export function serviceProblems(
       ...(why ? [{ ...identityOf(service), ...notice, why }] : []),
       ...stoppedUpdate(view, service, slots, failing, now),
       ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
-      ...exited(view, service, slots, now).filter((one) => !shortage || one.severity !== 'notice'),
+      ...exitProblems(view, service, slots, now).filter(
+        (one) => !shortage || one.severity !== 'notice',
+      ),
     ],
     shortage,
   };
@@ -72,9 +74,13 @@ function stoppedUpdate(
     .flatMap((slot) => slot.tasks)
     .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
   // Select the tasks of the version that failed: the present one if the update is paused, and the others after an automatic rollback.
-  const own = tasks.filter((task) => (task.specVersion === specVersion) !== isAutoRolledBack);
+  const failedVersionTasks = tasks.filter(
+    (task) => (task.specVersion === specVersion) !== isAutoRolledBack,
+  );
   // A slot in a restart loop soon drops the task that stopped the update from its history.
-  const failed = lastFailure(own.filter(({ byUpdate }) => byUpdate === true)) ?? lastFailure(own);
+  const failed =
+    lastFailure(failedVersionTasks.filter(({ byUpdate }) => byUpdate === true)) ??
+    lastFailure(failedVersionTasks);
   // a failed check or job leaves no failed task of the service
   const cause = failed ? failureText(failed) : `Its status is "${updateStatus?.message}"`;
   const updated = slots.filter(
@@ -141,7 +147,7 @@ function restartLoop(
 const longRunMs = 10 * 60_000;
 
 /** Finds tasks that have exited and will not restart. That is an outage if they were serving. */
-function exited(
+function exitProblems(
   view: View,
   service: Service,
   slots: readonly Slot[],
@@ -152,13 +158,15 @@ function exited(
   if (exits === undefined) return [];
   const { what, remedy } = exits;
   const { Labels, EndpointSpec } = service.spec;
-  const isReached = httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
+  const hasRoutesOrPorts =
+    httpRoutesOf(Labels) !== undefined || (EndpointSpec?.Ports?.length ?? 0) > 0;
   // Look for a server that has exited with code 0: it has routes or ports, or ran for long. A failed task is reported as a shortage.
-  const server = slots
+  const exitedServer = slots
     .flatMap((slot) => newestOf(slot) ?? [])
     .find(
       ({ status, meta, runningAt = meta.updatedAt }) =>
-        status.state === 'complete' && (isReached || meta.updatedAt - runningAt >= longRunMs),
+        status.state === 'complete' &&
+        (hasRoutesOrPorts || meta.updatedAt - runningAt >= longRunMs),
     );
   const isDown = !slots.some((slot) => isWorking(view, slot, now));
   return [
@@ -167,10 +175,10 @@ function exited(
       kind: 'service-exited',
       what,
       why: remedy,
-      ...(server
-        ? { ...(isDown && outage(service)), since: server.meta.updatedAt }
+      ...(exitedServer
+        ? { ...(isDown && outage(service)), since: exitedServer.meta.updatedAt }
         : { severity: 'notice' }),
-      ...(server && { alertText: `${failureText(server)}. ${remedy}` }),
+      ...(exitedServer && { alertText: `${failureText(exitedServer)}. ${remedy}` }),
     },
   ];
 }

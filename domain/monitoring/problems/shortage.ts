@@ -53,36 +53,45 @@ export function shortageOf(
   places: PlaceSearch,
   now: number,
 ): Shortage | undefined {
-  const lacking = candidates.filter((slot) => isLacking(view, service, slot, now));
+  const slotsNotRunning = candidates.filter((slot) => isLacking(view, service, slot, now));
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
   const lostNodes = lostNodesOf(view, service, slots);
   const wanted = isGlobal(service) ? slots.length + lostNodes.length : replicas;
   // A replica is short in one of two ways: its slot exists and nothing runs in it, or its slot has not been created.
-  const absent = Math.max(0, wanted - slots.length);
-  const absentSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
+  const uncreatedCount = Math.max(0, wanted - slots.length);
+  const uncreatedSince = lostNodes[0]?.outages?.at(-1)?.at ?? service.meta.updatedAt;
   const since = Math.min(
-    ...lacking.map((slot) => shortSince(view, slot)),
-    absent > 0 ? absentSince : Number.POSITIVE_INFINITY,
+    ...slotsNotRunning.map((slot) => shortSince(view, slot)),
+    uncreatedCount > 0 ? uncreatedSince : Number.POSITIVE_INFINITY,
   );
   // If no replica is short, `since` is infinite, and this returns too.
   if (now - since < problemGraceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
   // Higher slots may run as stand-ins for those that wait.
   if (running >= wanted) return undefined;
-  const [cause, concerned] = mostFrequent([
-    ...lacking.map((slot) => causeOf(view, slot, places)),
-    ...Array<Cause>(absent).fill(
+  const [cause, tasksWithCause] = mostFrequent([
+    ...slotsNotRunning.map((slot) => causeOf(view, slot, places)),
+    ...Array<Cause>(uncreatedCount).fill(
       lostNodes.length > 0
         ? waitsFor('a node that is down')
         : stateCause('not created yet (requires a leader)'),
     ),
   ]);
-  const missing = lacking.length + absent;
-  const causes = [
+  const missing = slotsNotRunning.length + uncreatedCount;
+  const explainingSubjects = [
     ...lostNodes.map(({ id }) => `node/${id}`),
-    ...lacking.flatMap((slot) => causesOf(view, slot)),
+    ...slotsNotRunning.flatMap((slot) => explainingSubjectsOf(view, slot)),
   ];
-  return { service, running, wanted, missing, since, cause, concerned, causes };
+  return {
+    service,
+    running,
+    wanted,
+    missing,
+    since,
+    cause,
+    concerned: tasksWithCause,
+    causes: explainingSubjects,
+  };
 }
 
 /**
@@ -113,7 +122,7 @@ export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]
 }
 
 /** Returns the subjects (`node/<id>`, `service/<id>`, a volume) whose own problems would explain why nothing runs in the slot. */
-function causesOf(view: View, slot: Slot): readonly string[] {
+function explainingSubjectsOf(view: View, slot: Slot): readonly string[] {
   const task = currentIn(slot);
   const volume = task && awaitedVolume(view, task);
   const nodeIds = [
@@ -170,9 +179,9 @@ function problemOf(group: readonly Shortage[]): Found {
     group.reduce((total, shortage) => total + shortage[of], 0);
   const names = group.map(({ service }) => service.spec.Name).sort();
   const isOne = group.length === 1;
-  const concerned = sum('concerned');
+  const tasksWithCause = sum('concerned');
   const textOf = (cause: Cause | undefined): string =>
-    `${isOne ? '' : `${listed(names, namesMax)}. `}${counted(concerned, 'task')} ${cause?.[concerned === 1 ? 'one' : 'many']}.`;
+    `${isOne ? '' : `${listed(names, namesMax)}. `}${counted(tasksWithCause, 'task')} ${cause?.[tasksWithCause === 1 ? 'one' : 'many']}.`;
   const { cause } = group[0] ?? {};
   const down = group.flatMap(({ service, running }) => (running === 0 ? service.id : []));
   return {

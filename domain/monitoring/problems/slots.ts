@@ -42,12 +42,12 @@ const stepMs = 240_000;
 export function isLacking(view: View, service: Service, slot: Slot, now: number): boolean {
   const newest = newestOf(slot);
   if (newest === undefined || isWorking(view, slot, now) || isDone(view, slot, now)) return false;
-  const isStep =
+  const isBeingUpdated =
     isActive(service) &&
     newest.specVersion === service.specVersion &&
     now - notRunningSince(slot) < stepMs;
   // A preparing or starting task uses `err` for progress: how far its image is, or which port it has yet to open.
   const { state, err } = newest.status;
   // In any other state, `err` is an obstacle, and the slot counts as lacking even during an update.
-  return !isStep || (err !== undefined && state !== 'preparing' && state !== 'starting');
+  return !isBeingUpdated || (err !== undefined && state !== 'preparing' && state !== 'starting');
 }

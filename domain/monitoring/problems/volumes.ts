@@ -36,8 +36,8 @@ const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(
 export const volumeProblems = (view: View): readonly Found[] =>
   [...view.list('home')].flatMap((home) => {
     const { id } = home;
-    const word = volumeDisplayName(id);
-    const common = { name: `volume ${word}`, volume: id };
+    const displayName = volumeDisplayName(id);
+    const common = { name: `volume ${displayName}`, volume: id };
     const live = homesOf(home);
     const lost = live.find(
       (copy) =>
@@ -46,12 +46,12 @@ export const volumeProblems = (view: View): readonly Found[] =>
     );
     // Copies on a network file system have the same data, so none of them is left behind. A home without a data ID has not been
     // measured yet, and is left out of that check.
-    const differs = (copy: VolumeCopy): boolean =>
+    const mayHaveOtherData = (copy: VolumeCopy): boolean =>
       !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
     // Data is left behind if a replica has continued elsewhere without it (`leftBy`), or if a node has an unused copy from before natswarm.
-    const left =
-      home.copies.filter(({ leftBy }) => leftBy).find(differs) ??
-      (live.length > 0 && !lost ? foundCopies(home).find(differs) : undefined);
+    const leftBehind =
+      home.copies.filter(({ leftBy }) => leftBy).find(mayHaveOtherData) ??
+      (live.length > 0 && !lost ? foundCopies(home).find(mayHaveOtherData) : undefined);
     const found: Found[] = [];
     if (lost)
       found.push({
@@ -60,7 +60,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
         what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
         why: `The ${homeProblem(view, id, lost)}. ${view.node(lost.nodeId) ? '' : removedNote}`.trim(),
         alertText: lossText(view, home, lost),
-        subjects: [volumeSubject(word)],
+        subjects: [volumeSubject(displayName)],
         causes: [`node/${lost.nodeId}`],
       });
     const outdated = live.find(isOutdatedCopy);
@@ -71,16 +71,16 @@ export const volumeProblems = (view: View): readonly Found[] =>
         what: `is outdated on ${hostOfCopy(view, outdated)}`,
         why: `The ${outdatedProblem(view, id, outdated)}.`,
         alertText: `It was moved to node ${outdated.mark.hostname}, which has newer data than the swarm's state knows of. Run natswarm doctor.`,
-        subjects: [volumeSubject(word)],
+        subjects: [volumeSubject(displayName)],
       });
-    if (left) {
-      const host = hostOfCopy(view, left);
+    if (leftBehind) {
+      const host = hostOfCopy(view, leftBehind);
       found.push({
         ...common,
         kind: 'volume-left-behind',
         what: `has data left behind on ${host}`,
-        why: `${left.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(word)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(word)}". Compare both first: either step gives one of them up.`,
-        alertText: `${left.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
+        why: `${leftBehind.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(displayName)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(displayName)}". Compare both first: either step gives one of them up.`,
+        alertText: `${leftBehind.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
       });
     }
     return found;
@@ -116,13 +116,13 @@ export function backupProblems(view: View, job: Service, now: number): readonly 
       ...(subject && { causes: [subject, `node/${nodeId}`] }),
     };
   });
-  return [...overdue, ...jobProblems(view, job, now), ...lastAttempt(view, job)]
+  return [...overdue, ...jobProblems(view, job, now), ...failedRetryProblems(view, job)]
     .slice(0, 1)
     .map((problem) => ({ ...problem, kind: 'backup-failed' }));
 }
 
 /** Reports a backup whose retry has failed too, without waiting for its last attempt. */
-function lastAttempt(view: View, job: Service): readonly Found[] {
+function failedRetryProblems(view: View, job: Service): readonly Found[] {
   const run = tasksOfRun(view, job);
   const [first, second] = run
     .filter(({ status }) => isFailure(status.state))

@@ -124,7 +124,11 @@ export class AllocationPass {
       else if (kind === 'service') this.#allocateService(id);
       else this.#allocateTask(id);
     } catch (error) {
-      this.#note({ kind: 'object-unreadable', object: `${kind} ${id}`, error: errorText(error) });
+      this.#countReason({
+        kind: 'object-unreadable',
+        object: `${kind} ${id}`,
+        error: errorText(error),
+      });
     }
   }
 
@@ -136,7 +140,7 @@ export class AllocationPass {
     const pool = ingressPool(this.#tables);
     const index = node.mesh?.index ?? this.#draw(meshIndexes);
     const address = pool && index !== undefined ? this.#draw(pool) : undefined;
-    if (pool && address === undefined) this.#note({ kind: 'ingress-full' });
+    if (pool && address === undefined) this.#countReason({ kind: 'ingress-full' });
     const mesh =
       index === undefined
         ? undefined
@@ -149,7 +153,7 @@ export class AllocationPass {
     if (service === undefined) return;
     const blockers: Blocker[] = [];
     const endpoint = this.#endpointFor(service, blockers);
-    for (const blocker of blockers) this.#note(blocker);
+    for (const blocker of blockers) this.#countReason(blocker);
     if (blockers.length > 0)
       this.#serviceBlockers.set(id, blockers.find((blocker) => blocker !== soon) ?? soon);
     if (!sameData(endpoint, service.endpoint))
@@ -158,10 +162,10 @@ export class AllocationPass {
 
   /** Returns the service's endpoint with as much allocated as possible. The reasons for what is missing are added to `blockers`. */
   #endpointFor(service: Service, blockers: Blocker[]): ServiceEndpoint | undefined {
-    const had = service.endpoint?.virtualIps ?? [];
+    const existingIps = service.endpoint?.virtualIps ?? [];
     const networks = networksOfService(service, this.#tables);
     const virtualIps = networks.flatMap((id) => {
-      const existing = had.find(({ networkId }) => networkId === id);
+      const existing = existingIps.find(({ networkId }) => networkId === id);
       const blocker = existing === undefined ? this.#addressBlocker(id) : undefined;
       if (blocker === undefined) return existing ?? this.#addressOn(id);
       blockers.push(blocker);
@@ -223,15 +227,15 @@ export class AllocationPass {
     const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
     const all = [...networks, ...ofPlugins];
     // Only the tasks of jobs have a `run`, and only their addresses count toward the jobs' share.
-    const asJob = task.run === undefined ? [] : all;
+    const jobNetworks = task.run === undefined ? [] : all;
     const [blocker] = [
       this.#serviceBlockers.get(task.serviceId),
       ...all.map((id) => this.#addressBlocker(id, wanted.get(id))),
-      ...asJob.map((id) => (wanted.get(id) ? undefined : this.#jobShareBlocker(id, task))),
+      ...jobNetworks.map((id) => (wanted.get(id) ? undefined : this.#jobShareBlocker(id, task))),
     ].filter((each) => each !== undefined);
     if (blocker !== undefined) return this.#explain(task, blocker);
-    for (const id of asJob) addTo(this.#heldByJobs, id, 1);
-    if (asJob.length > 0) this.#hasTask.set(task.serviceId, true);
+    for (const id of jobNetworks) addTo(this.#heldByJobs, id, 1);
+    if (jobNetworks.length > 0) this.#hasTask.set(task.serviceId, true);
     const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
     const pluginAddresses = ofPlugins.map((id) =>
       this.#withIpv6(this.#addressOn(id, wanted.get(id))),
@@ -247,7 +251,7 @@ export class AllocationPass {
 
   /** Records why the task cannot be allocated in its status, unless the status already has that reason. */
   #explain({ id, status }: Task, blocker: Blocker): void {
-    this.#note(blocker);
+    this.#countReason(blocker);
     if (blocker === soon) return;
     const err = reasonText(blocker);
     if (status.err === err) return;
@@ -337,7 +341,7 @@ export class AllocationPass {
     return this.#drawn.getOrInsertComputed(pool, () => new Set());
   }
 
-  #note(blocker: Blocker): void {
+  #countReason(blocker: Blocker): void {
     if (blocker !== soon) this.#reasons.add(blocker);
   }
 }

@@ -31,15 +31,15 @@ export interface AllocatorPass {
   readonly reasons: readonly Reason[];
 }
 
-const nothing: readonly NetworkAddress[] = [];
+const noAddresses: readonly NetworkAddress[] = [];
 /** Returns the addresses that a task holds. They are free again as soon as it has ended. */
 function heldByTask(task: Task | undefined): readonly NetworkAddress[] {
-  if (task === undefined || isTerminal(task.status.state)) return nothing;
-  const { addresses = nothing, pluginAddresses } = task;
+  if (task === undefined || isTerminal(task.status.state)) return noAddresses;
+  const { addresses = noAddresses, pluginAddresses } = task;
   return pluginAddresses === undefined ? addresses : [...addresses, ...pluginAddresses];
 }
 const heldByService = (service: Service | undefined): readonly NetworkAddress[] =>
-  service?.endpoint?.virtualIps ?? nothing;
+  service?.endpoint?.virtualIps ?? noAddresses;
 
 /**
  * Allocates what must be unique in the cluster: addresses, virtual IPs, published ports and places on the ingress network.
@@ -76,7 +76,7 @@ export class Allocator {
     for (const task of view.list('task')) {
       this.#seeTask(task.id, undefined, task);
       // oldest first, so that the most recently used values are reused last
-      for (const { networkId, address } of task.addresses ?? nothing)
+      for (const { networkId, address } of task.addresses ?? noAddresses)
         this.#tables.addresses.get(networkId)?.skip(numberOf(address));
     }
   }
@@ -200,7 +200,7 @@ export class Allocator {
   #heldByNode(node: Node | undefined): readonly NetworkAddress[] {
     const networkId = this.#tables.ingress;
     return node?.mesh?.address === undefined || networkId === undefined
-      ? nothing
+      ? noAddresses
       : [{ networkId, address: node.mesh.address }];
   }
 
@@ -262,8 +262,8 @@ function poolOf(network: Network): UniqueNumbers {
   );
   const pools = ranges.map(({ subnet: cidr, range = '', gateway }) => {
     const subnet = ipv4Block(cidr) ?? { first: 0, last: -1 };
-    const own = [subnet.first, subnet.last, numberOf(gateway), ...reserved];
-    return new NumberPool(ipv4Block(range) ?? subnet, own);
+    const excluded = [subnet.first, subnet.last, numberOf(gateway), ...reserved];
+    return new NumberPool(ipv4Block(range) ?? subnet, excluded);
   });
   const [only] = pools;
   return only !== undefined && pools.length === 1 ? only : new PoolRow(pools);

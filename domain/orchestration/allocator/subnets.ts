@@ -44,7 +44,7 @@ const large = {
 /** The largest fraction of a pool that one of the `large` networks uses. */
 const largeShare = 1 / 16;
 /** What a subnet is for: the ingress network, the HTTPS proxy's network, or a network that a user creates. */
-type Use = keyof typeof large | 'user';
+type SubnetPurpose = keyof typeof large | 'user';
 
 /**
  * Returns a new overlay network's configuration, with the requested subnets and free ones for those not specified. Throws a Fault if a
@@ -53,19 +53,19 @@ type Use = keyof typeof large | 'user';
 export function overlayFor(
   view: View,
   spec: NetworkSpec,
-  use: Use = spec.Ingress ? 'ingress' : 'user',
+  use: SubnetPurpose = spec.Ingress ? 'ingress' : 'user',
 ): OverlayConfig {
   const all = spec.IPAM.Config;
   const [ofIpv4, ofIpv6] = [all.filter((config) => !isIpv6(config)), all.filter(isIpv6)];
   const taken = [...takenRanges(view)];
-  const own: IpBlock[] = [];
+  const ownIpv6Blocks: IpBlock[] = [];
   const subnets = vnisFor(view, spec, subnetCount(all)).map((vni, i): SubnetConfig => {
     const config = ofIpv4[i] ?? {};
     const block = requestedSubnet(config.Subnet, taken) ?? chosenSubnet(view, use, taken);
     taken.push({ ...block, by: 'the same network' });
     const subnet = subnetWith(block, config, vni);
     return spec.EnableIPv6 === true
-      ? { ...subnet, ipv6: ipv6For(view, subnet.subnet, ofIpv6[i], own) }
+      ? { ...subnet, ipv6: ipv6For(view, subnet.subnet, ofIpv6[i], ownIpv6Blocks) }
       : subnet;
   });
   const [first, ...more] = subnets as [SubnetConfig, ...SubnetConfig[]];
@@ -126,7 +126,7 @@ const rangeSizesMax = [2 ** 20, 2 ** 16, 0];
  * Finds a free subnet to which no node has another route, because an engine refuses the subnet of another network. If there is none,
  * for example because a VPN routes all private addresses, only small local networks are avoided, and at last none.
  */
-function chosenSubnet(view: View, use: Use, taken: readonly Taken[]): Range {
+function chosenSubnet(view: View, use: SubnetPurpose, taken: readonly Taken[]): Range {
   const ranges = new Set(
     [...view.list('node')].flatMap(({ description }) => description?.ranges ?? []),
   );
@@ -156,7 +156,7 @@ function requireFree(subnet: Range, taken: readonly Taken[]): void {
 /** Returns a free subnet, if any. It searches from the start of the pools, or from the end for the ingress and proxy networks. */
 function freeSubnet(
   cluster: Pick<Cluster, 'defaultAddrPool' | 'subnetSize'> | undefined,
-  use: Use,
+  use: SubnetPurpose,
   taken: readonly Range[],
 ): Range | undefined {
   const pools = (cluster?.defaultAddrPool ?? []).flatMap((cidr) => ipv4Block(cidr) ?? []);

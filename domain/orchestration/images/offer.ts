@@ -94,14 +94,17 @@ export const isShareable = ({
 }: Pick<InspectedImage, 'Id' | 'RepoDigests'>): boolean =>
   (RepoDigests ?? []).every((digest) => digest.endsWith(`@${Id}`));
 
-const origin = 'containerd.io/distribution.source.';
+const sourceAnnotationPrefix = 'containerd.io/distribution.source.';
 
 /**
  * Reports whether an exported image may come from a registry. The engine marks pulled and pushed images, but also the local base of a
  * build. The mark for 127.0.0.1 does not count, because nodes pull each other's images through that address.
  */
 export const mayBeOfRegistry = (annotations: Readonly<Record<string, string>>): boolean =>
-  Object.keys(annotations).some((name) => name.startsWith(origin) && name !== `${origin}127.0.0.1`);
+  Object.keys(annotations).some(
+    (name) =>
+      name.startsWith(sourceAnnotationPrefix) && name !== `${sourceAnnotationPrefix}127.0.0.1`,
+  );
 
 export const platformName = ({ os, architecture }: ImageOffer['platform']): string =>
   Object.values(normalizedPlatform(os, architecture)).join('/');

@@ -68,14 +68,16 @@ export function choosePieces<H extends Holder>(
     const wanted: number[] = [];
     for (let piece = 0; piece < own.length; piece++)
       if (isWanted(holder, piece)) wanted.push(piece);
-    const fresh = isWhole(holder) ? wanted.filter((piece) => copies[piece] === 0) : [];
+    const unsharedPieces = isWhole(holder) ? wanted.filter((piece) => copies[piece] === 0) : [];
     const first =
-      fresh.length > 0 ? nextOfShare(fresh, share) : rarest(wanted, copies, share.random);
+      unsharedPieces.length > 0
+        ? nextOfShare(unsharedPieces, share)
+        : rarest(wanted, copies, share.random);
     if (first === undefined) return [];
     // The lowest rank wins. First comes an idle node with the whole layer that can send pieces which no other node has. Then come the
     // nodes with a part of the layer, the least busy first, and last the other nodes with the whole layer.
-    const isNew = fresh.length > 0 && holder.running === 0;
-    const rank = holder.running + (isWhole(holder) ? (isNew ? -1 : wholeLayerPenalty) : 0);
+    const isIdleSeed = unsharedPieces.length > 0 && holder.running === 0;
+    const rank = holder.running + (isWhole(holder) ? (isIdleSeed ? -1 : wholeLayerPenalty) : 0);
     return [{ holder, first, rank }];
   });
   const [best] = choices.toSorted((a, b) => a.rank - b.rank);

@@ -80,10 +80,10 @@ export function ownReferences(
   records: readonly ImageRecord[],
   image: EngineImage,
 ): readonly string[] {
-  const own = records.filter(({ id }) => id === image.Id).map(({ name }) => name);
+  const recordedTags = records.filter(({ id }) => id === image.Id).map(({ name }) => name);
   const tags = tagsOf(image);
-  if (own.length > 0 && tags.length === 0) return [image.Id];
-  return tags.filter((tag) => own.includes(tag));
+  if (recordedTags.length > 0 && tags.length === 0) return [image.Id];
+  return tags.filter((tag) => recordedTags.includes(tag));
 }
 
 const digestOf = (reference: string): string | undefined => reference.split('@')[1];

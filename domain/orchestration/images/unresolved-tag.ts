@@ -74,11 +74,11 @@ export const isDigestOf = (tag: string, image: string): boolean =>
 export function withoutEarlierPulls(
   builds: readonly LocalImage[],
   pinned: string,
-  held: readonly { readonly id: string; readonly createdAt: number }[],
+  nodeImages: readonly { readonly id: string; readonly createdAt: number }[],
 ): readonly LocalImage[] {
   // Only the containerd store uses digests as IDs. With any other store nothing matches, so all builds stay.
-  const running = held.find(({ id }) => pinned.endsWith(`@${id}`));
-  const earlier = held.filter(({ createdAt }) => running && createdAt < running.createdAt);
+  const running = nodeImages.find(({ id }) => pinned.endsWith(`@${id}`));
+  const earlier = nodeImages.filter(({ createdAt }) => running && createdAt < running.createdAt);
   return builds.filter((build) => !earlier.some(({ id }) => id === build.id));
 }
 

@@ -23,7 +23,7 @@ export function heldNames(
   nodeId: string,
   { networks, names }: Pick<AttachRequest, 'networks' | 'names'>,
 ): readonly string[] {
-  const held = new Set<string>();
+  const takenElsewhere = new Set<string>();
   for (const idOrName of networks) {
     const { id, spec } = requireAttachableNetwork(view, idOrName);
     for (const row of tableOf(view, id)) {
@@ -38,8 +38,8 @@ export function heldNames(
           `the name ${name} already resolves to ${holder} on network ${spec.Name}: choose another name for the container (--name, --network-alias)`,
         );
       }
-      if (row.nodeId !== nodeId) held.add(name);
+      if (row.nodeId !== nodeId) takenElsewhere.add(name);
     }
   }
-  return [...held];
+  return [...takenElsewhere];
 }

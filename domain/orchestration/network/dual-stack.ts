@@ -12,20 +12,20 @@ type Subnets =
 type Ranges = readonly [ipv4: IpBlock, ipv6: IpBlock];
 
 /** Cache for `rangesOf`. Networks never change, and network tables have thousands of addresses to translate. */
-const known = new WeakMap<Subnets, readonly Ranges[]>();
+const rangesCache = new WeakMap<Subnets, readonly Ranges[]>();
 
 /** Returns the IPv4 and IPv6 range of each subnet, or none for a network without IPv6. */
 function rangesOf(subnets: Subnets): readonly Ranges[] {
   if ('subnet' in subnets && subnets.ipv6 === undefined) return [];
-  const before = known.get(subnets);
-  if (before !== undefined) return before;
+  const cached = rangesCache.get(subnets);
+  if (cached !== undefined) return cached;
   const all = 'subnet' in subnets ? [subnets, ...(subnets.more ?? [])] : subnets;
   const ranges = all.flatMap(({ subnet, ipv6: other }): readonly Ranges[] => {
     const ipv4 = ipBlock(subnet);
     const ipv6 = ipBlock(other?.range ?? other?.subnet ?? '');
     return ipv4 === undefined || ipv6 === undefined ? [] : [[ipv4, ipv6]];
   });
-  known.set(subnets, ranges);
+  rangesCache.set(subnets, ranges);
   return ranges;
 }
 

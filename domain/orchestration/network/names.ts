@@ -157,7 +157,7 @@ const tasksPrefix = 'tasks.';
 class NetworkNames {
   readonly #rows = new Map<string, TableRow>();
   /** By name, in lower case: keys of services and tasks. */
-  readonly #named = new Map<string, Set<string>>();
+  readonly #keysByName = new Map<string, Set<string>>();
   /** Row keys of standalone containers, by lower-case name. */
   readonly #attached = new Map<string, Set<string>>();
   /** Row keys of tasks, by hostname. */
@@ -279,7 +279,8 @@ class NetworkNames {
   resolveAttached(name: string, nodeId: string): Resolved | undefined {
     const bare = this.#withoutSuffix(name);
     return (
-      this.#holders(name, nodeId) ?? (bare === undefined ? undefined : this.#holders(bare, nodeId))
+      this.#findAttached(name, nodeId) ??
+      (bare === undefined ? undefined : this.#findAttached(bare, nodeId))
     );
   }
 
@@ -299,7 +300,7 @@ class NetworkNames {
   }
 
   #nameIndexFor(row: TableRow): Map<string, Set<string>> {
-    return isAttached(row) ? this.#attached : this.#named;
+    return isAttached(row) ? this.#attached : this.#keysByName;
   }
 
   /**
@@ -307,17 +308,19 @@ class NetworkNames {
    * @param quorum the cluster of the client, if it is a member
    */
   #find(name: string, quorum?: string): Resolved | undefined {
-    const keys = [...(this.#named.get(name) ?? [])];
+    const keys = [...(this.#keysByName.get(name) ?? [])];
     const services = keys.filter((key) => this.#rows.get(key)?.kind === 'service');
     // A service has priority over a task with the same name.
     const holders = services.length > 0 ? services : keys;
     if (holders.length > 0)
       return { addresses: holders.flatMap((key) => this.#addressesOf(key, quorum)) };
     if (!name.startsWith(tasksPrefix)) return undefined;
-    const found = [...(this.#named.get(name.slice(tasksPrefix.length)) ?? [])].flatMap((key) => {
-      const row = this.#rows.get(key);
-      return row?.kind === 'service' ? [this.#reachable(row, quorum)] : [];
-    });
+    const found = [...(this.#keysByName.get(name.slice(tasksPrefix.length)) ?? [])].flatMap(
+      (key) => {
+        const row = this.#rows.get(key);
+        return row?.kind === 'service' ? [this.#reachable(row, quorum)] : [];
+      },
+    );
     return found.length === 0 ? undefined : { addresses: found.flat() };
   }
 
@@ -325,7 +328,7 @@ class NetworkNames {
    * Resolves a standalone container's name. Containers on one node can share a name, as in Docker. If several nodes have it, the node whose
    * container attached first wins.
    */
-  #holders(name: string, nodeId: string): Resolved | undefined {
+  #findAttached(name: string, nodeId: string): Resolved | undefined {
     const rows = [...(this.#attached.get(name) ?? [])]
       .flatMap((key) => this.#rows.get(key) ?? [])
       .filter(isAttached)
@@ -341,7 +344,7 @@ class NetworkNames {
   /** Reports whether a standalone container's name resolves to that container, and not to another holder of the name. */
   #leadsTo({ name, nodeId, address }: TaskRow): boolean {
     const wanted = name.toLowerCase();
-    const found = this.#find(wanted) ?? this.#holders(wanted, nodeId);
+    const found = this.#find(wanted) ?? this.#findAttached(wanted, nodeId);
     return found?.addresses.includes(address) === true;
   }
 
@@ -352,8 +355,8 @@ class NetworkNames {
     if (row?.kind !== 'service') return [];
     if (row.virtualIp === undefined) return this.#reachable(row, quorum);
     // The virtual IP leads only to tasks that serve. While none does, members of the same database get the starting tasks instead.
-    const isIdle = isOfQuorum(row, quorum) && this.#reachable(row).length === 0;
-    const starting = isIdle ? this.#reachable(row, quorum) : [];
+    const hasNoServingPeer = isOfQuorum(row, quorum) && this.#reachable(row).length === 0;
+    const starting = hasNoServingPeer ? this.#reachable(row, quorum) : [];
     return starting.length > 0 ? starting : [row.virtualIp];
   }
 

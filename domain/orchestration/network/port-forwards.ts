@@ -44,7 +44,7 @@ export function portForwards(
   listeners: readonly TaskListener[],
 ): readonly PortForward[] {
   const { addresses = [], spec } = task;
-  const own = addresses.map(({ address }) => address);
+  const taskAddresses = addresses.map(({ address }) => address);
   // The ingress network is the only one on which the task has an address although its spec does not list it.
   const ingress = addresses.find(
     ({ networkId }) => !spec.Networks?.some(({ Target }) => Target === networkId),
@@ -55,12 +55,12 @@ export function portForwards(
     .sort(([a], [b]) => Number(published.has(b)) - Number(published.has(a)) || (a < b ? -1 : 1))
     .flatMap(([key, group]) => {
       const bound = new Set(group.map(({ address }) => address));
-      const to = own.find((address) => bound.has(address));
-      const from = own.filter((address) => !bound.has(address));
+      const to = taskAddresses.find((address) => bound.has(address));
+      const from = taskAddresses.filter((address) => !bound.has(address));
       // Nothing needs forwarding if the program listens on all of the task's addresses, and nothing can be if it listens on none.
       if (bound.has('*') || bound.has('0.0.0.0') || to === undefined || from.length === 0)
         return [];
-      const isOnIngressOnly = to === ingress && from.length === own.length - 1;
+      const isOnIngressOnly = to === ingress && from.length === taskAddresses.length - 1;
       const [protocol = '', port] = key.split('/');
       return published.has(key) || isOnIngressOnly
         ? { protocol, port: Number(port), from, to }

@@ -39,12 +39,14 @@ const portsOfManagers = (view: View): ReadonlyMap<string, string> =>
 export function checkSwarmPorts(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   const ports = spec.EndpointSpec?.Ports ?? [];
   if (ports.length === 0) return;
-  const had = new Set(before?.EndpointSpec?.Ports?.map((port) => portKey(port) + port.PublishMode));
+  const alreadyPublished = new Set(
+    before?.EndpointSpec?.Ports?.map((port) => portKey(port) + port.PublishMode),
+  );
   const [ofNodes, ofManagers] = [portsOfNodes(view), portsOfManagers(view)];
   for (const port of ports.filter(({ PublishedPort }) => PublishedPort)) {
     const key = portKey(port);
     const purpose = ofNodes.get(key) ?? (isMeshPort(port) ? ofManagers.get(key) : undefined);
-    if (purpose !== undefined && !had.has(key + port.PublishMode))
+    if (purpose !== undefined && !alreadyPublished.has(key + port.PublishMode))
       throw invalid(
         `port ${port.PublishedPort}/${port.Protocol} is reserved: the swarm uses it for ${purpose}. Publish another port`,
       );

@@ -175,13 +175,13 @@ const peerRow = (view: View, node: Node | undefined): NodeRow | undefined =>
 const rowOfNode = (
   view: View,
   { id, description, status, mesh }: Node,
-  hasMesh: boolean,
+  includesMesh: boolean,
 ): NodeRow => ({
   kind: 'node',
   id,
   addr: description?.dataAddr ?? status.addr,
   ...(description?.wireguardKey !== undefined && { wireguardKey: description.wireguardKey }),
-  ...(hasMesh && mesh !== undefined && { mesh }),
+  ...(includesMesh && mesh !== undefined && { mesh }),
   ...(encryptsTraffic(view) && { encryptsTraffic: true }),
 });
 
@@ -219,14 +219,14 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
   }
   const target = spec.TaskTemplate.Networks?.find(({ Target }) => Target === network.id);
   const virtualIp = endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.address;
-  const isByTasks = spec.EndpointSpec?.Mode === 'dnsrr';
-  if (target === undefined || !(isByTasks || virtualIp !== undefined)) return undefined;
+  const isDnsRoundRobin = spec.EndpointSpec?.Mode === 'dnsrr';
+  if (target === undefined || !(isDnsRoundRobin || virtualIp !== undefined)) return undefined;
   const quorum = quorumOf(spec);
-  const leadsTo = isByTasks || virtualIp === undefined ? {} : { virtualIp };
+  const virtualIpField = isDnsRoundRobin || virtualIp === undefined ? {} : { virtualIp };
   return {
     ...common,
     aliases: target.Aliases ?? [],
-    ...leadsTo,
+    ...virtualIpField,
     ...(resolvesToSelf(spec) && { resolvesToSelf: true }),
     ...(quorum !== undefined && { quorum }),
     ports: [],
@@ -244,8 +244,8 @@ function namesOf(
     // the ingress network, whose rows all nodes get, has no names
     return container === undefined || spec.Ingress ? { name } : { name, aliases: [container] };
   }
-  const own = task.spec.Networks?.find(({ Target }) => Target === id);
-  const [name = '', ...aliases] = own?.Aliases ?? [];
+  const networkSpec = task.spec.Networks?.find(({ Target }) => Target === id);
+  const [name = '', ...aliases] = networkSpec?.Aliases ?? [];
   return { name, aliases, attachedAt: task.meta.createdAt };
 }
 

@@ -65,7 +65,7 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
       return switchesEncryption(change) ? touchAll(view, touch) : undefined;
     case 'network':
       // Whether the separate table of all nodes exists depends on the ingress network.
-      if ((after ?? before)?.spec.Ingress) touchPeers(view, touch);
+      if ((after ?? before)?.spec.Ingress) touchNodesTable(view, touch);
       return touch(id, 'network', id);
     case 'service':
       return touchService(before, after, view, touch);
@@ -76,12 +76,12 @@ function touchBy(change: Applied, view: View, touch: Touch): void {
   }
 }
 
-function touchPeers(view: View, touch: Touch): void {
+function touchNodesTable(view: View, touch: Touch): void {
   for (const { id } of view.list('node')) touch(nodesTableId, 'node', id);
 }
 
 function touchAll(view: View, touch: Touch): void {
-  touchPeers(view, touch);
+  touchNodesTable(view, touch);
   for (const network of view.list('network'))
     for (const { kind, id } of tableOf(view, network.id)) touch(network.id, kind, id);
 }
@@ -108,7 +108,7 @@ function touchService(
 
 /** Marks the rows that a task's change affects. A task's addresses and node do not change once assigned. */
 function touchTask(before: Task | undefined, after: Task | undefined, touch: Touch): void {
-  const isMoving = isLiveOnNode(before) !== isLiveOnNode(after);
+  const isArrivingOrLeaving = isLiveOnNode(before) !== isLiveOnNode(after);
   const hasRowChanged =
     isLiveOnNode(before) &&
     isLiveOnNode(after) &&
@@ -116,10 +116,10 @@ function touchTask(before: Task | undefined, after: Task | undefined, touch: Tou
       isWanted(before.desired) !== isWanted(after.desired) ||
       before.status.container?.id !== after.status.container?.id);
   const task = after ?? before;
-  if (task === undefined || !(isMoving || hasRowChanged)) return;
+  if (task === undefined || !(isArrivingOrLeaving || hasRowChanged)) return;
   for (const { networkId } of task.addresses ?? []) {
     touch(networkId, 'task', task.id);
-    if (isMoving) touch(networkId, 'node', task.nodeId);
+    if (isArrivingOrLeaving) touch(networkId, 'node', task.nodeId);
   }
 }
 

@@ -146,12 +146,12 @@ export function replicasFor(
   const clamp = (count: number): number => Math.min(max, Math.max(min, count, 1));
   const recent = demandsCovering(demands, growAfterMs, now);
   // The minimum is what every recent sample needed, so a single spike does not scale up.
-  const growth = Math.min(...recent.map(({ least }) => least));
-  if (recent.length > 0 && growth > current)
-    return clamp(Math.min(growth, Math.max(current * 2, current + stepMin)));
-  const older = demandsCovering(demands, shrinkAfterMs, now);
-  const peakDemand = Math.max(...older.map(({ most }) => most));
-  return clamp(older.length > 0 ? Math.min(current, peakDemand) : current);
+  const sustainedDemand = Math.min(...recent.map(({ least }) => least));
+  if (recent.length > 0 && sustainedDemand > current)
+    return clamp(Math.min(sustainedDemand, Math.max(current * 2, current + stepMin)));
+  const shrinkWindow = demandsCovering(demands, shrinkAfterMs, now);
+  const peakDemand = Math.max(...shrinkWindow.map(({ most }) => most));
+  return clamp(shrinkWindow.length > 0 ? Math.min(current, peakDemand) : current);
 }
 
 /**
@@ -172,7 +172,7 @@ export function planScale(
   const wanted = replicasFor(current, rule, demands, now);
   if (current === 0 || wanted === current) return [];
   // Growing up to the rule's minimum does not wait for all replicas to run.
-  if (wanted > current && current >= rule.min && !isComplete(view, service)) return [];
+  if (wanted > current && current >= rule.min && !areAllReplicasRunning(view, service)) return [];
   if (wanted > current && singleDatabasePathOf(view, service)) return [];
   const last = demands.at(-1);
   const cause = last && {
@@ -202,7 +202,7 @@ export function planLoadError(
     : [{ op: 'patch', kind: 'service', id, fields: { loadError } }];
 }
 
-function isComplete(view: View, service: Service): boolean {
+function areAllReplicasRunning(view: View, service: Service): boolean {
   let running = 0;
   for (const { desired, status } of view.tasksOfService(service.id))
     if (desired === 'running' && status.state === 'running') running += 1;

@@ -92,10 +92,13 @@ export function canariesFirst(
       return [];
     }
     // This is the number of tasks that is reported to the user as waiting.
-    const waiting = Math.max(1, outdated.length);
+    const waitingCount = Math.max(1, outdated.length);
     if (
       canaries.length > 0 &&
-      !(haveCanariesPassed(builder, canaries, waiting) && advanceUpdateCheck(builder, waiting))
+      !(
+        haveCanariesPassed(builder, canaries, waitingCount) &&
+        advanceUpdateCheck(builder, waitingCount)
+      )
     )
       return [];
   }
@@ -121,7 +124,7 @@ function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): voi
 function haveCanariesPassed(
   builder: ServicePlanBuilder,
   canaries: readonly Slot[],
-  waiting: number,
+  waitingCount: number,
 ): boolean {
   const { service, now } = builder;
   const canary = canaryOf(service.spec.Labels);
@@ -129,16 +132,16 @@ function haveCanariesPassed(
   let until = 0;
   for (const slot of canaries) {
     const task = canaryIn(builder, slot);
-    const isTested = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
+    const isUnderTest = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
     // The wait restarts when a canary recovers. One that is not running and healthy makes it infinite.
-    const since = isTested && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
+    const since = isUnderTest && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
     until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
   }
   if (until <= now) return true;
   builder.wake(until);
   // Users see the end of the wait in wall-clock time.
   const end = Number.isFinite(until) && { until: until + builder.wallNow - now };
-  builder.note({ kind: 'update-canary', canaries: canaries.length, ...end }, waiting);
+  builder.note({ kind: 'update-canary', canaries: canaries.length, ...end }, waitingCount);
   return false;
 }
 
@@ -151,7 +154,7 @@ export const awaitsCheck = (service: Service): boolean =>
  * Reports whether the update's URL check has passed or is not needed, and starts it if it is due. The leader sends the requests and
  * records the result (`update-check.ts`).
  */
-function advanceUpdateCheck(builder: ServicePlanBuilder, waiting: number): boolean {
+function advanceUpdateCheck(builder: ServicePlanBuilder, waitingCount: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   const check = updateCheckOf(service.spec.Labels);
@@ -160,7 +163,7 @@ function advanceUpdateCheck(builder: ServicePlanBuilder, waiting: number): boole
   if (progress.check === undefined)
     builder.patchService({ updateProgress: { ...progress, check: { since } } });
   builder.wake(since + check.timeoutMs);
-  builder.note({ kind: 'update-check', url: withoutTokens(check.url), error }, waiting);
+  builder.note({ kind: 'update-check', url: withoutTokens(check.url), error }, waitingCount);
   return false;
 }
 

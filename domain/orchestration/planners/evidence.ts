@@ -28,12 +28,12 @@ export function withEvidence(view: View, service: Service, plan: Plan, { now }: 
     plan.changes.flatMap((one) => (one.op === 'delete' && one.kind === 'task' ? one.id : [])),
   );
   if (deleted.size === 0) return plan;
-  const old = view.get('evidence', service.id)?.task;
-  let best = old;
+  const keptTask = view.get('evidence', service.id)?.task;
+  let best = keptTask;
   for (const task of candidatesOf(view, service, deleted))
     if (mayBeKept(view, task, now) && (best === undefined || supersedes(service, task, best)))
       best = task;
-  if (best === undefined || best === old) return plan;
+  if (best === undefined || best === keptTask) return plan;
   const object = { id: service.id, task: { ...best, desired: 'shutdown' as const } };
   const changes: Change[] = [{ op: 'put', kind: 'evidence', object }, ...plan.changes];
   // If the plan is now too large, its last change is left to the next plan.
@@ -79,16 +79,16 @@ function candidatesOf(view: View, service: Service, deleted: ReadonlySet<string>
   const failed = tasks.filter(hasFailed).sort((a, b) => endedAt(a) - endedAt(b));
   const isDeleted = ({ id }: Task): boolean => deleted.has(id);
   if (scheduleOf(service.spec) !== undefined) return failed.slice(-1).filter(isDeleted);
-  const firsts = failed.filter((task) => isDeleted(task) && isFirstFailure(task));
+  const firstFailures = failed.filter((task) => isDeleted(task) && isFirstFailure(task));
   // A job's single failure counts too, because a rerun deletes it after a successful retry.
-  if (firsts.length === 0 || isJob(service)) return firsts;
+  if (firstFailures.length === 0 || isJob(service)) return firstFailures;
   // A first failure began a restart loop only if the slot's next exit continues its series.
   const repeated = new Set(
     [...slotsOf(service, tasks.filter(endedItself)).values()].flatMap(({ tasks: ended }) =>
       ended.filter((_, i) => seriesOf(ended[i + 1]).length > 1),
     ),
   );
-  return firsts.filter((task) => repeated.has(task));
+  return firstFailures.filter((task) => repeated.has(task));
 }
 
 /** Returns the last exits of a task's slot since it last recovered, ending with the task's own. */

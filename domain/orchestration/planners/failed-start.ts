@@ -13,11 +13,14 @@ export function recordStart(builder: ServicePlanBuilder, outcome: JobOutcome, ca
   const { service: job, view, slots, now } = builder;
   const template = job.dispatch && jobTemplateNamed(view, job.dispatch.template);
   if (!template || imageOfService(template) !== imageOfService(job)) return;
-  const known = template.failedStart;
+  const recordedFailure = template.failedStart;
   const tasks = [...slots.values()].flatMap((slot) => slot.tasks);
   const started = tasks.filter(hasStarted);
   if (started.length > 0) {
-    if (known && started.some(({ runningAt = now }) => runningAt >= known.since))
+    if (
+      recordedFailure &&
+      started.some(({ runningAt = now }) => runningAt >= recordedFailure.since)
+    )
       builder.patchOther(template.id, { failedStart: undefined });
     return;
   }
@@ -25,6 +28,6 @@ export function recordStart(builder: ServicePlanBuilder, outcome: JobOutcome, ca
   if (outcome === 'lost' || specWrittenAt(job) < specWrittenAt(template)) return;
   const nodeId = tasks.findLast((task) => task.nodeId !== '')?.nodeId ?? '';
   // The first failure is kept, unless it never got a node and this one did.
-  if (known === undefined || (known.nodeId === '' && nodeId !== ''))
+  if (recordedFailure === undefined || (recordedFailure.nodeId === '' && nodeId !== ''))
     builder.patchOther(template.id, { failedStart: { since: now, nodeId, cause } });
 }

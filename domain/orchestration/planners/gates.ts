@@ -58,16 +58,18 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;
   const isSame = isSameVersion(spec, service.spec);
   // The same tasks are deployed again after their gates have passed, for example by a repeated deploy during the rollout.
-  const continues =
+  const continuesRollout =
     isSame && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
   const retainedPrevious =
-    isGated(service) || (continues && !isRollback(service)) ? service.previousSpec : undefined;
+    isGated(service) || (continuesRollout && !isRollback(service))
+      ? service.previousSpec
+      : undefined;
   const previousSpec = retainedPrevious
     ? withNewerAuth(retainedPrevious, service.spec)
     : service.spec;
   const fields = { spec, previousSpec, updateStatus: undefined };
   // There is nothing to track without gates, or if the tasks stay the same and no rollout is unfinished.
-  if (!hasGates(spec) || (isSame && !continues && retainedPrevious === undefined))
+  if (!hasGates(spec) || (isSame && !continuesRollout && retainedPrevious === undefined))
     return { ...fields, updateProgress: undefined };
   const isReturn = !isSame && isSameVersion(spec, fields.previousSpec);
   const updateProgress = {
@@ -75,7 +77,7 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
     total: 0,
     stableVersion: retainedPrevious === undefined ? service.specVersion : stableVersionOf(service),
     ...(isSame && progress?.job?.isDone === true && { job: progress.job }),
-    ...((continues || isReturn) && { hasPassed: true as const }),
+    ...((continuesRollout || isReturn) && { hasPassed: true as const }),
   };
   return { ...fields, updateProgress };
 }

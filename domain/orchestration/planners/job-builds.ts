@@ -51,16 +51,16 @@ export function planBuilds(view: View, states: BuildStates, now: number): readon
         ? []
         : [patchOf('service', template.id, { missingBuild: { image, since: now } })];
     // A build that was recorded as gone stays so until a node reports it again.
-    const isMissing = state === undefined && missingBuildOf(template) !== undefined;
-    if (isMissing) return [];
-    const lacking = outdatedJobsOf(view, template).filter(
+    const isStillMissing = state === undefined && missingBuildOf(template) !== undefined;
+    if (isStillMissing) return [];
+    const jobsWithoutBuild = outdatedJobsOf(view, template).filter(
       (job) => states.get(imageOfService(job)) === 'gone',
     );
     return [
       ...(template.missingBuild
         ? [patchOf('service', template.id, { missingBuild: undefined })]
         : []),
-      ...lacking.map((job) => adoptTemplateImage(job, template.spec, now)),
+      ...jobsWithoutBuild.map((job) => adoptTemplateImage(job, template.spec, now)),
     ];
   });
 }

@@ -76,11 +76,14 @@ export function cancellationOf(view: View, job: Service, at: number): JobEnd {
 function verdictOfTasks(builder: ServicePlanBuilder): Verdict | undefined {
   const { service, slots, view } = builder;
   const total = service.spec.Mode.ReplicatedJob?.TotalCompletions ?? 0;
-  const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
-  if (slots.size < total || !open.every(isIdle)) return undefined;
-  if (open.some((slot) => isChangingImage(builder, slot))) return undefined;
-  if (open.length === 0) return { outcome: 'succeeded', cause: 'exited with code 0', exitCode: 0 };
-  const verdicts = open.flatMap((slot) => newestOf(slot) ?? []).map((one) => failureOf(view, one));
+  const incompleteSlots = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
+  if (slots.size < total || !incompleteSlots.every(isIdle)) return undefined;
+  if (incompleteSlots.some((slot) => isChangingImage(builder, slot))) return undefined;
+  if (incompleteSlots.length === 0)
+    return { outcome: 'succeeded', cause: 'exited with code 0', exitCode: 0 };
+  const verdicts = incompleteSlots
+    .flatMap((slot) => newestOf(slot) ?? [])
+    .map((one) => failureOf(view, one));
   const [first] = verdicts;
   if (first?.outcome !== 'not-started') return first;
   // callers take `not-started` to mean that nothing was done

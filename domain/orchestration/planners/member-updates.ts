@@ -39,28 +39,37 @@ export function membersInTurn(
 ): readonly Slot[] {
   if (waiting.length === 0) return [];
   const members = membersOfPlan(builder, slots);
-  const isFailing = members.some((member) => failsWithNewest(builder, member));
+  const isNewVersionFailing = members.some((member) => failsWithNewest(builder, member));
   const running = new Set(members.flatMap(({ slot, isRunning }) => (isRunning ? slot : [])));
   // While the new version fails on some member, even a stopped member gets it only if its old version is not worth keeping.
   const stopped = waiting.filter(
-    (slot) => !running.has(slot) && (!isFailing || needsRepair(builder, slot)),
+    (slot) => !running.has(slot) && (!isNewVersionFailing || needsRepair(builder, slot)),
   );
   if (stopped.length > 0) return stopped;
-  const missing = members.flatMap((member) => awaitedMember(builder, member) ?? []);
-  const areAllUnhealthy = !isFailing && missing.every((member) => isUnhealthy(builder, member));
-  const areAllUnhealthyOrDead = missing.every((one) => isUnhealthy(builder, one) || isDead(one));
+  const awaitedMembers = members.flatMap((member) => awaitedMember(builder, member) ?? []);
+  const areAllUnhealthy =
+    !isNewVersionFailing && awaitedMembers.every((member) => isUnhealthy(builder, member));
+  const areAllUnhealthyOrDead = awaitedMembers.every(
+    (one) => isUnhealthy(builder, one) || isDead(one),
+  );
   const mayGoFirst = (member: AwaitedMember): boolean =>
     isUnhealthy(builder, member) &&
     (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
   // The first choice is a slot whose peers are all up. The second is an unhealthy one that need not wait for the others.
   const next =
-    waiting.find((slot) => missing.every((member) => member.slot === slot)) ??
-    waiting.find((slot) => missing.some((member) => member.slot === slot && mayGoFirst(member)));
+    waiting.find((slot) => awaitedMembers.every((member) => member.slot === slot)) ??
+    waiting.find((slot) =>
+      awaitedMembers.some((member) => member.slot === slot && mayGoFirst(member)),
+    );
   if (next !== undefined) return [next];
-  builder.wake(nextCheckAt(missing, builder.now));
-  for (const { reportDueAt } of missing) if (reportDueAt > builder.now) builder.wake(reportDueAt);
-  const isRoutine = missing.every((member) => member.isRoutine);
-  builder.note({ kind: 'update-member', missing: absenceText(missing), isRoutine }, waiting.length);
+  builder.wake(nextCheckAt(awaitedMembers, builder.now));
+  for (const { reportDueAt } of awaitedMembers)
+    if (reportDueAt > builder.now) builder.wake(reportDueAt);
+  const isRoutine = awaitedMembers.every((member) => member.isRoutine);
+  builder.note(
+    { kind: 'update-member', missing: absenceText(awaitedMembers), isRoutine },
+    waiting.length,
+  );
   return [];
 }
 
@@ -80,12 +89,16 @@ function awaitedMember(
   builder: ServicePlanBuilder,
   member: QuorumMember,
 ): AwaitedMember | undefined {
-  const { view, service: own } = builder;
+  const { view, service: plannedService } = builder;
   const { slot, nodeId } = member;
   if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
   const task = currentIn(slot) as Task;
   // A member with data is about to stop with its node. The reboot waits for moves, so they must not wait for it.
-  if (isRebooting(view.node(nodeId)) && hasAffinity(view, task) && own.moving === undefined) {
+  if (
+    isRebooting(view.node(nodeId)) &&
+    hasAffinity(view, task) &&
+    plannedService.moving === undefined
+  ) {
     const absence = `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
     return { ...member, absence, isRoutine: false };
   }
@@ -110,7 +123,7 @@ function probationOf(
   member: QuorumMember,
   { byUpdate = false, specVersion, restarts = 0 }: Task,
 ): string | undefined {
-  const { view, service: own, now } = builder;
+  const { view, service: plannedService, now } = builder;
   const { service, health, reportDueAt } = member;
   if (now < reportDueAt) return unreportedText(view, member);
   const { monitorMs } = rolloutOf(service);
@@ -119,7 +132,7 @@ function probationOf(
     return `is monitored for ${monitorMs / 1_000} s`;
   }
   // Another service's canary must first pass its gates: the wait and the URL check. `canaries.ts` handles this service's own canaries.
-  const isCanary = service.id !== own.id && isTesting(service, specVersion);
+  const isCanary = service.id !== plannedService.id && isTesting(service, specVersion);
   return isCanary ? 'has yet to pass its gates' : undefined;
 }
 

@@ -52,14 +52,14 @@ function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Pla
   const absence = absenceOf(node);
   const givenUp = { changes: [nodeGivenUp(node)], wakeAt: now };
   // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
-  const isCleared = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
-  if (absence === undefined || isCleared) return givenUp;
-  const ends = [...view.tasksOfNode(node.id)]
+  const isDrainedWhileStopped = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
+  if (absence === undefined || isDrainedWhileStopped) return givenUp;
+  const graceEnds = [...view.tasksOfNode(node.id)]
     .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
     .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
-  const due = ends.filter(({ until }) => until <= now);
+  const due = graceEnds.filter(({ until }) => until <= now);
   if (mayBeBack && due.length > 0) return { changes: [], wakeAt: now + returnCheckMs };
-  const later = ends.flatMap(({ until }) => (until > now ? until : []));
+  const later = graceEnds.flatMap(({ until }) => (until > now ? until : []));
   const next = later.length > 0 ? Math.min(...later) : absence.until;
   if (next <= now) return givenUp;
   if (due.length === 0 && next === node.heldUntil) return { changes: [], wakeAt: next };

@@ -54,13 +54,13 @@ export function planService(view: View, serviceId: string, ctx: Context): Plan {
 /** Reconciles the slots of a service that is not a job, repairs them, and advances its rolling update. */
 function reconcileAndUpdate(builder: ServicePlanBuilder): void {
   const slots = isGlobal(builder.service) ? reconcileGlobal(builder) : reconcileReplicas(builder);
-  const open = slots.filter((slot) => !isSteady(builder, slot));
+  const unsteadySlots = slots.filter((slot) => !isSteady(builder, slot));
   // An update for a new spec begins first, because the tasks that it replaces need not move. The second call begins the move.
-  beginUpdate(builder, open);
-  moveFromDrained(builder, open);
-  beginUpdate(builder, open);
-  for (const slot of open) repairSlot(builder, slot);
-  advanceUpdate(builder, slots, open);
+  beginUpdate(builder, unsteadySlots);
+  moveFromDrained(builder, unsteadySlots);
+  beginUpdate(builder, unsteadySlots);
+  for (const slot of unsteadySlots) repairSlot(builder, slot);
+  advanceUpdate(builder, slots, unsteadySlots);
 }
 
 /** Stops the tasks of a deleted service, and deletes those that have stopped. Attachments stay until they end. */

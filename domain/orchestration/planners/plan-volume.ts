@@ -46,8 +46,8 @@ function publicationsFor(
     }),
   );
   const missing = [...used].filter((nodeId) => !present.some((one) => one.nodeId === nodeId));
-  const places = spec.AccessMode.Scope === 'multi' ? missing.length : 1 - present.length;
-  const added = missing.slice(0, Math.max(0, places)).map((nodeId): VolumePublication => {
+  const additionsMax = spec.AccessMode.Scope === 'multi' ? missing.length : 1 - present.length;
+  const added = missing.slice(0, Math.max(0, additionsMax)).map((nodeId): VolumePublication => {
     const pluginNode = pluginNodeOf(nodeId);
     return { nodeId, state: 'pending-publish', ...(pluginNode !== undefined && { pluginNode }) };
   });
@@ -70,8 +70,8 @@ function nextPublication(
 ): VolumePublication {
   const { nodeId, state } = known;
   // The node's plugin may not have been running when the publication was created, so its node ID is recorded later.
-  const isLearnt = known.pluginNode === undefined && pluginNode !== undefined;
-  const publication = isLearnt ? { ...known, pluginNode } : known;
+  const isPluginNodeNew = known.pluginNode === undefined && pluginNode !== undefined;
+  const publication = isPluginNodeNew ? { ...known, pluginNode } : known;
   if (state === 'pending-controller-unpublish') return publication;
   if (view.node(nodeId) === undefined)
     return withPublishState(publication, 'pending-controller-unpublish');
@@ -79,8 +79,8 @@ function nextPublication(
   if (state === 'published')
     return isUsed ? publication : withPublishState(publication, 'pending-node-unpublish');
   // the controller may have begun to attach it, to the node that the plugin knew by that ID
-  const isOther = pluginNode !== undefined && pluginNode !== publication.pluginNode;
-  return !isUsed || isOther
+  const hasPluginNodeChanged = pluginNode !== undefined && pluginNode !== publication.pluginNode;
+  return !isUsed || hasPluginNodeChanged
     ? withPublishState(publication, 'pending-controller-unpublish')
     : publication;
 }

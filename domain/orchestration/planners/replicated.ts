@@ -17,12 +17,12 @@ export function reconcileReplicas(builder: ServicePlanBuilder): readonly Slot[] 
   const slots = [...builder.slots.values()].filter((slot) => newestOf(slot) !== undefined);
   if (slots.length <= replicas) return [...slots, ...addSlots(builder, replicas - slots.length)];
   // slots with their own data or sidecars keep their numbers, so that scaling up finds them again
-  const isOrdered = slots.some(
+  const keepsLowestSlots = slots.some(
     ({ tasks: [task] }) =>
       task &&
       (hasAffinity(builder.view, task) || sidecarsOf(builder.view, task.serviceName).length > 0),
   );
-  const leaving = isOrdered
+  const leaving = keepsLowestSlots
     ? highestSlots(builder, slots, replicas)
     : surplusSlots(builder.view, slots, replicas);
   for (const slot of leaving) for (const task of slot.tasks) builder.remove(slot, task);

@@ -119,10 +119,10 @@ function retainBest(
 
 /** Shuts down a task that has ended or lost its node, and creates its successor if the restart policy allows it. */
 function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
-  const waits = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
-  if (endedItself(task) && waits > builder.now && !isOvertaken(builder, slot, task)) {
+  const delayedUntil = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
+  if (endedItself(task) && delayedUntil > builder.now && !isOvertaken(builder, slot, task)) {
     // A task that failed during preparation waits out its own delay; otherwise a missing image would cause a busy loop.
-    builder.wake(waits);
+    builder.wake(delayedUntil);
     builder.note({ kind: 'restart-delay' });
     return;
   }
@@ -136,11 +136,11 @@ function revive(builder: ServicePlanBuilder, slot: Slot): void {
   const last = newestOf(slot);
   if (last === undefined) return;
   // A rollback revives a task that already has the restored spec, even if its restart policy has given up.
-  const rerun =
+  const isRevivedByRollback =
     builder.service.updateStatus?.state === 'rollback_started' &&
     last.specVersion !== builder.service.specVersion;
   // The rolling update restarts outdated tasks that ended for good, in its own order.
-  if (mayRestart(builder, last, slot) || (rerun && !builder.isDirty(last)))
+  if (mayRestart(builder, last, slot) || (isRevivedByRollback && !builder.isDirty(last)))
     respawn(builder, slot, last);
   else builder.note({ kind: 'restart-policy' });
 }
@@ -184,12 +184,12 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
 /** Creates the successor of `last` in its slot. */
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
-  const held = oldTemplateAfter(builder, slot, last);
-  const sameVersion = held !== undefined || builder.isCurrent(last);
-  const updated = isOvertaken(builder, slot, last);
+  const oldTemplate = oldTemplateAfter(builder, slot, last);
+  const sameVersion = oldTemplate !== undefined || builder.isCurrent(last);
+  const isUpdateStep = isOvertaken(builder, slot, last);
   // The update's own task was stopped before it ever ran, so its successor continues that step of the update.
-  const unfinished =
-    held === undefined &&
+  const continuesStep =
+    oldTemplate === undefined &&
     updateVersionOf(last) === service.specVersion &&
     !endedItself(last) &&
     last.runningAt === undefined;
@@ -197,17 +197,17 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
   // scaling and labels make a new version too, but do not end a restart loop
   const exits =
-    held !== undefined || !builder.isDirty(last)
+    oldTemplate !== undefined || !builder.isDirty(last)
       ? exitsPassedOn(builder.view, last, now)
       : undefined;
   const extras = {
     replaces: last.id,
-    ...(startAfter !== undefined && startAfter > now && !updated && { startAfter }),
-    ...((updated || unfinished) && { byUpdate: true }),
+    ...(startAfter !== undefined && startAfter > now && !isUpdateStep && { startAfter }),
+    ...((isUpdateStep || continuesStep) && { byUpdate: true }),
     ...(restarts > 0 && { restarts }),
     ...(exits && { exits }),
   };
-  builder.create(slot, extras, held);
+  builder.create(slot, extras, oldTemplate);
 }
 
 /** Returns the template for the successor of `last` if that must not get the present spec, or undefined otherwise. */

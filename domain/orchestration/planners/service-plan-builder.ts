@@ -43,7 +43,7 @@ export class ServicePlanBuilder {
   readonly #newId: () => string;
   readonly #reasons = new ReasonCounts();
   readonly #taskChanges = new Map<string, TaskChange>();
-  readonly #others: ServiceChange[] = [];
+  readonly #otherServiceChanges: ServiceChange[] = [];
   #serviceFields: ServiceChange['fields'] | undefined;
   #service: Service;
   #dirty: DirtyCheck;
@@ -207,14 +207,14 @@ export class ServicePlanBuilder {
 
   /** Changes another service. Such changes come first in the plan. */
   patchOther(id: string, fields: ServiceChange['fields']): void {
-    this.#others.push({ op: 'patch', kind: 'service', id, fields });
+    this.#otherServiceChanges.push({ op: 'patch', kind: 'service', id, fields });
   }
 
   /** Returns the plan, limited to the size of one transaction. The changes of services come first. */
   plan(): Plan {
     const { id } = this.#service;
     const fields = this.#serviceFields;
-    const changes: Change[] = [...this.#others];
+    const changes: Change[] = [...this.#otherServiceChanges];
     if (fields !== undefined) changes.push({ op: 'patch', kind: 'service', id, fields });
     const remainingChanges = limits.planChangesMax - changes.length;
     for (const change of this.#taskChanges.values())

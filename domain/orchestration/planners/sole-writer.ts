@@ -84,7 +84,7 @@ const isPinnedToItsNode = (view: View, task: Task): boolean =>
 /** Reports whether the task was started on a node that has since fallen silent, and must not run twice. */
 function isSoleWriter(view: View, task: Task): boolean {
   const node = view.node(task.nodeId);
-// A node is silent if it is down because its daemon sends no heartbeats.
+  // A node is silent if it is down because its daemon sends no heartbeats.
   if (node === undefined || !isSilent(node) || absenceOf(node) === undefined) return false;
   if (node.spec.Availability === 'drain') return false;
   if (task.status.state !== 'starting' && task.status.state !== 'running') return false;

@@ -36,20 +36,21 @@ export function standInsFor(
   higher: readonly Slot[],
 ): readonly Slot[] {
   const { view, service, now } = builder;
-  const lacking = lower.filter(
+  const unhealthyLower = lower.filter(
     (slot) => !isHealthy(builder, slot) && !hasRespondingWriter(view, slot),
   );
-  if (lacking.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
-  const waiting = lacking.flatMap(wantedOf).filter(isWaiting);
+  if (unhealthyLower.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
+  const waiting = unhealthyLower.flatMap(wantedOf).filter(isWaiting);
   const score = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
   const standIns = higher
     .filter((slot) => !isIdle(slot) && hasRun(slot))
     .filter((slot) => !blocksUpdate(builder, slot, waiting, higher))
     .sort((a, b) => score(b) - score(a))
-    .slice(0, lacking.length);
+    .slice(0, unhealthyLower.length);
   if (standIns.length === 0) return [];
   builder.note({ kind: 'stand-in' }, standIns.length);
-  if (lacking.flatMap(wantedOf).some((task) => !isBlocked(task))) builder.wake(now + healthCheckMs);
+  if (unhealthyLower.flatMap(wantedOf).some((task) => !isBlocked(task)))
+    builder.wake(now + healthCheckMs);
   return standIns;
 }
 

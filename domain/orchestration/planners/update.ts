@@ -35,12 +35,12 @@ export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[])
   const { updateProgress: progress, updateStatus } = service;
   // Only a new update continues here, or an active one whose slots are not counted yet, such as a rollback that has just begun.
   if (updateStatus !== undefined && (!isActive(service) || (progress?.total ?? 0) > 0)) return;
-  const concerned = new Set(
+  const slotsToUpdate = new Set(
     slots.filter((slot) => needsUpdate(builder, slot) || isHalfway(builder, slot)),
   );
   if (isGated(service))
-    for (const slot of builder.slots.values()) if (canaryIn(builder, slot)) concerned.add(slot);
-  const total = concerned.size;
+    for (const slot of builder.slots.values()) if (canaryIn(builder, slot)) slotsToUpdate.add(slot);
+  const total = slotsToUpdate.size;
   if (updateStatus === undefined && (total > 0 || isUnprepared(builder)))
     setStatus(builder, 'updating', 'update in progress');
   if (total > 0) builder.patchService({ updateProgress: { failed: 0, ...progress, total } });
@@ -55,12 +55,12 @@ export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[])
 export function advanceUpdate(
   builder: ServicePlanBuilder,
   slots: readonly Slot[],
-  open: readonly Slot[],
+  unsteadySlots: readonly Slot[],
 ): void {
   const rollout = rolloutOf(builder.service);
   const startFirst = startsFirst(builder.view, builder.service);
   monitorCanaries(builder);
-  for (const slot of open) {
+  for (const slot of unsteadySlots) {
     if (isActive(builder.service)) takeOver(builder, slot);
     finishStep(builder, slot, startFirst);
   }
@@ -69,14 +69,14 @@ export function advanceUpdate(
   const begun: Slot[] = [];
   const fresh: Slot[] = [];
   const due = new Set(
-    open.filter(
+    unsteadySlots.filter(
       (slot) =>
         isDue(builder, slot, startFirst) &&
         !wantedOf(slot).some((task) => nodeWaitOf(builder, task)),
     ),
   );
   for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
-  const busy = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
+  const busyCount = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
   const isOpen =
     (fresh.length === 0 && !isUnprepared(builder)) ||
     mayTakeMore(builder, Math.max(1, fresh.length));
@@ -85,7 +85,7 @@ export function advanceUpdate(
   // The members of a replicated database take turns by their own rule, instead of `--update-parallelism`.
   const inTurn = isMemberSpec(builder.service.spec)
     ? membersInTurn(builder, slots, waiting)
-    : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busy));
+    : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busyCount));
   for (const slot of inTurn) {
     if (builder.isFull) return builder.wake(builder.now);
     updateSlot(builder, slot, startFirst);
@@ -182,10 +182,10 @@ function updateSlot(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean
   if (left !== undefined) return stopOldTask(builder, slot, left);
   const old = wantedOf(slot);
   const last = old.at(-1) ?? newestOf(slot);
-  const waits = !startFirst || old.length === 0;
+  const waitsForOldTask = !startFirst || old.length === 0;
   builder.create(slot, {
     byUpdate: true,
-    ...(waits && last !== undefined && { replaces: last.id }),
+    ...(waitsForOldTask && last !== undefined && { replaces: last.id }),
   });
   if (!startFirst) for (const task of old) builder.shutdown(slot, task);
 }
@@ -234,10 +234,10 @@ function completeInTime(
   const hasSteps = builder.service.updateProgress !== undefined;
   const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
   // A task holds up the end if it is outdated, or has yet to run for the first time. One that is being restarted does not.
-  const isOpen = (task: Task): boolean =>
+  const holdsUpEnd = (task: Task): boolean =>
     builder.isDirty(task) || (hasSteps && isStepPending(task) && task.restarts === undefined);
   if (steps.some(isStepPending)) return builder.note({ kind: 'update-starting' });
-  const awaited = awaitedTasks(builder).find(isOpen);
+  const awaited = awaitedTasks(builder).find(holdsUpEnd);
   if (awaited) return builder.note(nodeWaitOf(builder, awaited) ?? { kind: 'update-starting' });
   if (!hasSteps) return completeUpdate(builder);
   let lastDoneAt = builder.service.updateStatus?.startedAt ?? 0;

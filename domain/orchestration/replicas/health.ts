@@ -101,22 +101,26 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   const isFault = (exit: TaskExit): boolean => isFaultWith(delayMs, exit);
   const isRecent = ({ at }: TaskExit): boolean => now - at < failureWindowMs;
   const faults = exits.filter(isRecent).filter(isFault);
-  const { state: end, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
+  const { state: lastExitState, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
   const forMs = Math.max(0, now - since);
   const hasRecovered = isRunning && outlives(forMs, exits);
   const loop = faults.length < failuresMin || hasRecovered || hasAttempts ? [] : faults;
   if (!isWanted) return { state: 'ended', forMs, loop };
   if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
   // These are the clean exits since the last fault. A replica that exits and restarts regularly is healthy if its next run is on time.
-  const runs = exits.slice(exits.findLastIndex(isFault) + 1);
+  const cleanExits = exits.slice(exits.findLastIndex(isFault) + 1);
   // a single clean exit may be that of a server whose node was shut down
-  const isRegular = isSchedule || runs.filter(isRecent).length > 1;
-  if (runs[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
-    return { state: isRunning ? 'up' : 'resting', forMs: now - runs[0].at + runs[0].ranMs, loop };
+  const isRegular = isSchedule || cleanExits.filter(isRecent).length > 1;
+  if (cleanExits[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
+    return {
+      state: isRunning ? 'up' : 'resting',
+      forMs: now - cleanExits[0].at + cleanExits[0].ranMs,
+      loop,
+    };
   if (!isRunning) return { state: 'down', forMs, loop };
   // After an early crash, the replica is `recovering` until it has run twice as long as the task that crashed.
   const mayCrash =
-    faults.length > 0 && end === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
+    faults.length > 0 && lastExitState === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
   return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
 }
 

@@ -201,9 +201,9 @@ export function stopObstacle(
   for (const quorum of quorums) {
     const members = membersOf(view, quorum, now).map(withPendingReport);
     const stopped = members.filter((one) => one.isRunning && stops(one)).map(({ name }) => name);
-    const missing = absenceText(members.filter((one) => !stops(one)));
-    if (stopped.length > 0 && missing !== '')
-      return `${listed(stopped)} must keep running while ${missing} (${tallyText(members)}); ${quorumOverride}`;
+    const absentOthersText = absenceText(members.filter((one) => !stops(one)));
+    if (stopped.length > 0 && absentOthersText !== '')
+      return `${listed(stopped)} must keep running while ${absentOthersText} (${tallyText(members)}); ${quorumOverride}`;
   }
   return undefined;
 }

@@ -117,8 +117,8 @@ export function affinityOf(
     return silentWait;
   const owner = ownerFor(view, task);
   if (owner !== undefined && isWait(owner)) return owner;
-  const shared = volumesFrom(view, task);
-  if (isWait(shared)) return shared;
+  const sourceVolumes = volumesFrom(view, task);
+  if (isWait(sourceVolumes)) return sourceVolumes;
   const needs = waitForSurvey(view, homes, task, now) ?? volumeNeeds(view, homes, task, now);
   if (isWait(needs)) return needs;
   const donor = donorsOf(view, task.serviceId).get(task.slot);
@@ -140,7 +140,7 @@ export function affinityOf(
     ...(owner
       ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
       : []),
-    ...shared.required,
+    ...sourceVolumes.required,
     ...(isRebooting(awaited) ? nearData : []),
     ...pinned.map(atHome),
     ...paths.map(({ nodeId, path }) => onNode(({ id }) => id === nodeId, `${path} is not on`)),
@@ -148,19 +148,19 @@ export function affinityOf(
   ];
   const preferred = [
     ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
-    ...shared.preferred,
+    ...sourceVolumes.preferred,
     ...nearData,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
   // The attempts go from all preferences, to all but the peers, to each single one. A filter that is only preferred needs no refusal text.
-  const preferences = [
+  const preferenceSets = [
     [...preferred, ...nearPeers(view, homes, task)],
     preferred,
     ...preferred.map((one) => [one]),
   ];
   return {
     attempts: [
-      ...preferences
+      ...preferenceSets
         .filter((preference) => preference.length > 0)
         .map((preference) => [...preference, ...required]),
       required,
@@ -170,7 +170,7 @@ export function affinityOf(
       if (!backupPlanOf(task.spec)) for (const need of needs) homes.place(need, nodeId, task.id);
       return {
         ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
-        ...(shared.mounts.length > 0 && { volumesFrom: shared.mounts }),
+        ...(sourceVolumes.mounts.length > 0 && { volumesFrom: sourceVolumes.mounts }),
         ...expectationsOf(view, task, needs, nodeId),
       };
     },
@@ -213,8 +213,8 @@ function waitForSurvey(view: View, homes: HomeDrafts, task: Task, now: number): 
   if (now < until && peersOf(view, task).includes(undefined)) return { ...silentWait, until };
   // At the limit, a volume without a record cannot get one, so the task would wait for its search forever.
   const isFull = view.count('home') >= limits.volumeHomesMax;
-  const unknown = volumesForPlacement(view, task).map((name) => homes.get(name));
-  return unknown.some((home) => needsSurvey(home, task) && (home || !isFull))
+  const volumeRecords = volumesForPlacement(view, task).map((name) => homes.get(name));
+  return volumeRecords.some((home) => needsSurvey(home, task) && (home || !isFull))
     ? silentWait
     : undefined;
 }

@@ -30,7 +30,7 @@ export class Balance {
   readonly #nodes: NodeSet;
   readonly #realUse: RealUse;
   /** The change in each node's utilization that the planned moves cause. */
-  readonly #moved = new Map<string, number>();
+  readonly #utilizationChanges = new Map<string, number>();
 
   constructor(view: View, now: number, realUse: RealUse = unknownUse) {
     this.#view = view;
@@ -40,7 +40,7 @@ export class Balance {
       task: (id) => realUse.task(id),
       node: (id) => {
         const known = realUse.node(id);
-        return known && { ...known, used: known.used + (this.#moved.get(id) ?? 0) };
+        return known && { ...known, used: known.used + (this.#utilizationChanges.get(id) ?? 0) };
       },
     };
   }
@@ -108,7 +108,7 @@ export class Balance {
     const expected = usedOn(host, this.#realUse) - before;
     const { id } = host.node;
     const moved = sign * shareOf(use, host.node) - expected;
-    this.#moved.set(id, (this.#moved.get(id) ?? 0) + moved);
+    this.#utilizationChanges.set(id, (this.#utilizationChanges.get(id) ?? 0) + moved);
   }
 }
 

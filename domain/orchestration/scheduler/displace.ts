@@ -39,16 +39,16 @@ export function findPreemptions(
   { view, vacancies }: PassDraft,
 ): readonly Preemption[] {
   const needs = needsOf(waiting);
-  const others = filters.filter(({ dependsOnCapacity }) => dependsOnCapacity !== true);
+  const fixedFilters = filters.filter(({ dependsOnCapacity }) => dependsOnCapacity !== true);
   const priority = priorityOfTask(waiting);
   const mayPreempt = preemptionTest(waiting, view);
   const preemptions: Preemption[] = [];
   // A preemption cannot help a task that reserves neither resources nor ports.
-  if (others.length === filters.length) return [];
+  if (fixedFilters.length === filters.length) return [];
   for (const host of hosts) {
     const below = host.usageBelow(priority);
     if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
-    if (!others.every((filter) => filter.accepts(host))) continue;
+    if (!fixedFilters.every((filter) => filter.accepts(host))) continue;
     const preemption = vacancies.withReservationsHeld(host, waiting, (occupants) => {
       // Stopping an occupant would free nothing, because its resources stay reserved for its replacement.
       const tasks = [...view.tasksOfNode(host.node.id)].filter((one) => !occupants.includes(one));
@@ -67,11 +67,11 @@ export function findPreemptions(
  */
 export function preemptionTest(waiting: Task, view: View): (task: Task) => boolean {
   const priority = priorityOfTask(waiting);
-  const needed = neededBy(waiting, view);
+  const requiredServiceIds = neededBy(waiting, view);
   return (task) =>
     priorityOfTask(task) < priority &&
     isRestartable(task) &&
-    !needed.has(task.serviceId) &&
+    !requiredServiceIds.has(task.serviceId) &&
     quorumOfTask(view, task) === undefined;
 }
 
@@ -106,20 +106,20 @@ function preemptionOn(
   }
   const isEnough = fits();
   // Spare the tasks whose resources turn out not to be needed. The first ones chosen may have been too small to matter.
-  const needed = chosen.toReversed().filter((task) => {
+  const victims = chosen.toReversed().filter((task) => {
     take(task);
     if (isEnough && fits()) return false;
     release(task);
     return true;
   });
   // restore the capacity: this was only a calculation
-  [...leaving, ...needed].forEach(take);
+  [...leaving, ...victims].forEach(take);
   if (!isEnough) return undefined;
-  const freeing = [...needed, ...leaving.filter(({ displaced }) => displaced === true)];
+  const freeing = [...victims, ...leaving.filter(({ displaced }) => displaced === true)];
   return {
     host,
-    tasks: needed,
-    priority: Math.max(...needed.map(priorityOfTask)),
+    tasks: victims,
+    priority: Math.max(...victims.map(priorityOfTask)),
     ...(freeing.length > 0 && { held: needsNotFreedBy(needs, freeing) }),
   };
 }

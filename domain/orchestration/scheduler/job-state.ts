@@ -19,21 +19,23 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
   const end = jobEndOf(job);
   if (end && end.outcome !== 'succeeded') return { state: 'failed', error: end.cause };
   const complete = new Set<number | string>();
-  const ended = new Map<number | string, Task>();
+  const decisiveTasks = new Map<number | string, Task>();
   for (const task of view.tasksOfService(job.id)) {
     if (task.run !== jobRunOf(job) || task.desired === 'remove') continue;
     const slot = isGlobal(job) ? task.nodeId : task.slot;
-    const before = ended.get(slot);
+    const before = decisiveTasks.get(slot);
     if (task.status.state === 'complete') complete.add(slot);
     // A slot's newest task represents it. Without `MaxAttempts`, its first failed task does, although that is restarted at once.
     else if (before === undefined || attemptsOf(task) > 0 || !hasFailed(before))
-      ended.set(slot, task);
+      decisiveTasks.set(slot, task);
   }
-  const open = [...ended].filter(([slot]) => !complete.has(slot)).map(([, task]) => task);
-  const failed = open.find(hasFailed);
+  const incompleteTasks = [...decisiveTasks]
+    .filter(([slot]) => !complete.has(slot))
+    .map(([, task]) => task);
+  const failed = incompleteTasks.find(hasFailed);
   if (failed !== undefined) return { state: 'failed', error: errorOf(failed) };
-  const isInProgress = open.some(({ desired }) => isWanted(desired));
-  const isLost = open.some(({ desired }) => !isWanted(desired));
+  const isInProgress = incompleteTasks.some(({ desired }) => isWanted(desired));
+  const isLost = incompleteTasks.some(({ desired }) => !isWanted(desired));
   const total = job.spec.Mode.ReplicatedJob?.TotalCompletions;
   // A global job has no total. It is complete when no task is in progress, and at least one has completed.
   if (total === undefined && isInProgress) return { state: 'working' };

@@ -84,11 +84,11 @@ export function* pickSparing(
   set: NodeSet,
   ranking: Ranking,
   preferences: Placement['Preferences'],
-  sparing: readonly Filter[],
+  sparingFilters: readonly Filter[],
 ): Picker {
   const accepts = (host: LoadedNode): boolean =>
-    ranking.accepts(host) && sparing.every((filter) => filter.accepts(host));
-  if (sparing.length > 0) yield* pickHosts(set, { ...ranking, accepts }, preferences);
+    ranking.accepts(host) && sparingFilters.every((filter) => filter.accepts(host));
+  if (sparingFilters.length > 0) yield* pickHosts(set, { ...ranking, accepts }, preferences);
   yield* pickHosts(set, ranking, preferences);
 }
 
@@ -157,22 +157,22 @@ const inOrder = (hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
  * a task of the service are used in their order, and a service with one task examines few of a thousand nodes.
  */
 function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
-  const seen = new Map<LoadedNode, Candidate>();
+  const candidatesByHost = new Map<LoadedNode, Candidate>();
   for (const host of hosts) {
     // A host that was used comes again, with its new load.
-    if (seen.has(host) || !ranking.accepts(host)) continue;
+    if (candidatesByHost.has(host) || !ranking.accepts(host)) continue;
     const candidate = {
       host,
       failures: penaltyOf(host, ranking),
       tasks: serviceTasksOn(host, ranking),
     };
-    seen.set(host, candidate);
+    candidatesByHost.set(host, candidate);
     if (candidate.failures > 0 || candidate.tasks > 0) continue;
     candidate.tasks += 1;
     yield host;
   }
   // Every accepted host now has a task of the service or a penalty, so the remaining tasks need the full comparison.
-  const heap = new Heap([...seen.values()], compareCandidates);
+  const heap = new Heap([...candidatesByHost.values()], compareCandidates);
   for (let best = heap.top; best !== undefined; best = heap.top)
     if (ranking.accepts(best.host)) {
       best.tasks += 1;

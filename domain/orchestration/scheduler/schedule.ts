@@ -66,7 +66,7 @@ export class Scheduler {
   readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
   /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
-  readonly #held: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
+  readonly #reservedCapacity: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
   /** Capacity of tasks that have ended, reserved for their replacements; by the ID of the present holder. */
   readonly #vacated = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
   /** A counter that grows whenever a waiting task might fit that did not fit before. Stuck groups are retried only then. */
@@ -127,15 +127,15 @@ export class Scheduler {
     const draft = newPass(view, ctx.now, changesMax, this.#keepers);
     // The capacity of ended tasks is withheld from groups of lower priority. Groups come by descending priority, so each part is reserved
     // just before the first such group. Replicas whose reservation `vacancies` keeps anyway are left out.
-    const left = [...this.#vacated]
+    const vacatedToReserve = [...this.#vacated]
       .flatMap(([id, vacated]) => (draft.vacancies.has(id, vacated.host) ? [] : vacated))
       .sort((a, b) => a.load.priority - b.load.priority);
-    let highest = left.pop();
+    let highest = vacatedToReserve.pop();
     for (const group of this.#waiting.groups()) {
       if (remainingChangesIn(draft) <= 0) break;
       while (highest !== undefined && highest.load.priority > group.priority) {
-        this.#hold(highest.host, highest.load.needs);
-        highest = left.pop();
+        this.#reserve(highest.host, highest.load.needs);
+        highest = vacatedToReserve.pop();
       }
       this.#scheduleGroup(group, draft);
     }
@@ -179,7 +179,7 @@ export class Scheduler {
       if (awaited !== undefined) {
         this.#isAwaiting = true;
         for (const id of ids) explainWait(id, awaited, draft);
-      } else if (anyHasAffinity(draft.view, first, ids) || this.#anyKeeps(draft.view, ids))
+      } else if (anyHasAffinity(draft.view, first, ids) || this.#anyHasReservation(draft.view, ids))
         this.#assignEach(group, first, ids, draft);
       else if (first.nodeId === '') this.#assign(group, first, ids, draft);
       else this.#confirm(group, first, ids, draft);
@@ -192,7 +192,7 @@ export class Scheduler {
   }
 
   /** Reports whether any of these tasks has a reservation that the others may not take. */
-  #anyKeeps(view: View, ids: readonly string[]): boolean {
+  #anyHasReservation(view: View, ids: readonly string[]): boolean {
     return !this.#keepers.isEmpty && ids.some((id) => view.task(id)?.oldReservation);
   }
 
@@ -238,28 +238,29 @@ export class Scheduler {
 
   /** Frees reserved capacity; each pass reserves again what is needed. */
   #release(): void {
-    if (this.#held.length > 0) this.#capacityVersion += 1;
-    for (const { host, needs } of this.#held.splice(0)) host.capacity.release(needs);
+    if (this.#reservedCapacity.length > 0) this.#capacityVersion += 1;
+    for (const { host, needs } of this.#reservedCapacity.splice(0)) host.capacity.release(needs);
   }
 
   /** Places a group of interchangeable tasks. If some do not fit, it marks the group as stuck and tries a preemption. */
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
-    let done = 0;
+    let placedCount = 0;
     // A group that was stuck is tried again only if capacity may have become free, or the reason has expired.
     if (
       group.stuck?.capacityVersion !== this.#capacityVersion ||
       draft.now >= (group.stuck.until ?? Infinity)
     ) {
       delete group.stuck;
-      const own = filtersIn(draft, first);
-      const { nodeIds, exclusion } = this.#failedStarts.avoidanceFor(first, own, draft.now) ?? {};
-      const filters = exclusion ? [...own, exclusion.filter] : own;
+      const taskFilters = filtersIn(draft, first);
+      const { nodeIds, exclusion } =
+        this.#failedStarts.avoidanceFor(first, taskFilters, draft.now) ?? {};
+      const filters = exclusion ? [...taskFilters, exclusion.filter] : taskFilters;
       const tried = ids.slice(0, remainingChangesIn(draft));
-      done = this.#place(group, first, tried, filters, draft, nodeIds);
-      if (done < tried.length) {
+      placedCount = this.#place(group, first, tried, filters, draft, nodeIds);
+      if (placedCount < tried.length) {
         const err = explainNone(filters, this.#nodes.hosts());
         group.stuck = { err, capacityVersion: this.#capacityVersion, until: exclusion?.until };
-        this.#displace(first, tried.length - done, filters, this.#nodes.hosts(), draft);
+        this.#displace(first, tried.length - placedCount, filters, this.#nodes.hosts(), draft);
       }
     }
     if (group.stuck === undefined) return;
@@ -268,7 +269,7 @@ export class Scheduler {
       this.#isAwaiting = true;
       draft.wakeAt = Math.min(draft.wakeAt, group.stuck.until);
     }
-    for (const id of ids.slice(done)) explainWait(id, group.stuck.err, draft);
+    for (const id of ids.slice(placedCount)) explainWait(id, group.stuck.err, draft);
   }
 
   /** Places a group's tasks one by one, because their volumes, owners or reservations differ. */
@@ -386,13 +387,13 @@ export class Scheduler {
       if (remainingChangesIn(draft) < tasks.length) return;
       for (const { id } of tasks)
         draft.changes.push({ op: 'patch', kind: 'task', id, fields: { displaced: true } });
-      if (held !== undefined) this.#hold(host, held);
+      if (held !== undefined) this.#reserve(host, held);
     }
   }
 
-  #hold(host: LoadedNode, needs: Needs): void {
+  #reserve(host: LoadedNode, needs: Needs): void {
     host.capacity.take(needs);
-    this.#held.push({ host, needs });
+    this.#reservedCapacity.push({ host, needs });
   }
 
   #propose(

@@ -21,18 +21,19 @@ const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
   startsAfter(labels).map((name) => [name, resolveServiceName(view, labels, name)]);
 
 /** Yields the services after which a task starts. */
-function* namedBy(task: Task, view: View): Generator<Dependency> {
+function* dependenciesOf(task: Task, view: View): Generator<Dependency> {
   // A name counts only if both the task and its service still have it. Removing it from the label replaces no task, but must end the wait.
-  const own = view.service(task.serviceId);
-  const present = startsAfter(own?.spec.Labels ?? task.serviceLabels);
+  const taskService = view.service(task.serviceId);
+  const present = startsAfter(taskService?.spec.Labels ?? task.serviceLabels);
   const direct = dependenciesIn(task.serviceLabels, view).filter(([name]) =>
     present.includes(name),
   );
   const isRestart = task.replaces !== undefined && !task.byUpdate;
-  const indirect = own && !isRestart ? restoredBehindJobs(own, direct, view) : [];
+  const indirect = taskService && !isRestart ? restoredBehindJobs(taskService, direct, view) : [];
   for (const [name, service] of [...direct, ...indirect]) {
     // Members of one replicated database never wait for each other, because one is needed most while another is down.
-    const isPeer = isMemberSpec(own?.spec) && quorumOf(service?.spec) === quorumOf(own?.spec);
+    const isPeer =
+      isMemberSpec(taskService?.spec) && quorumOf(service?.spec) === quorumOf(taskService?.spec);
     if (!isPeer) yield [name, service];
   }
 }
@@ -42,11 +43,11 @@ function* namedBy(task: Task, view: View): Generator<Dependency> {
  * cannot keep the order itself. Other dependencies of a job are left out, because the service may work without them.
  */
 function restoredBehindJobs(
-  own: Service,
+  taskService: Service,
   direct: readonly Dependency[],
   view: View,
 ): readonly Dependency[] {
-  const startedAt = rollbackStartOf(own);
+  const startedAt = rollbackStartOf(taskService);
   if (startedAt === undefined) return [];
   const reached = new Set(direct.flatMap(([, service]) => service ?? []));
   const restored: Dependency[] = [];
@@ -54,7 +55,7 @@ function restoredBehindJobs(
   for (const job of reached) {
     if (!isJob(job) && ![...view.tasksOfService(job.id)].some(hasFinished)) continue;
     for (const [name, service] of dependenciesIn(job.spec.Labels, view)) {
-      if (service === undefined || service.id === own.id) continue;
+      if (service === undefined || service.id === taskService.id) continue;
       reached.add(service);
       if (rollbackStartOf(service) === startedAt) restored.push([name, service]);
     }
@@ -68,7 +69,7 @@ const rollbackStartOf = ({ updateStatus }: Service): number | undefined =>
 
 /** Returns a message about a service that must run before the task and does not, or undefined if there is none. */
 export function awaitedBy(task: Task, view: View): string | undefined {
-  for (const [name, service] of namedBy(task, view)) {
+  for (const [name, service] of dependenciesOf(task, view)) {
     if (service === undefined) return `waiting for service ${name}, which does not exist`;
     if (isJob(service)) {
       if (!hasCompleted(view, service)) return `waiting for job ${service.spec.Name} to complete`;
@@ -79,7 +80,7 @@ export function awaitedBy(task: Task, view: View): string | undefined {
 
 /** Returns the IDs of the services that the task requires. */
 export const neededBy = (task: Task, view: View): ReadonlySet<string> =>
-  new Set([...namedBy(task, view)].flatMap(([, service]) => service?.id ?? []));
+  new Set([...dependenciesOf(task, view)].flatMap(([, service]) => service?.id ?? []));
 
 /** Returns the IDs of the services that the task requires, directly or through their waiting tasks. */
 export function startedBefore(task: Task, view: View): ReadonlySet<string> {

@@ -195,13 +195,13 @@ export class Vacancies {
    */
   #reservedAgainst(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     const priority = priorityOf(waiting.serviceLabels);
-    const isKeeper = this.#vacanciesOn(host).some(({ task }) => isSameReplica(task, waiting));
+    const hasOwnVacancy = this.#vacanciesOn(host).some(({ task }) => isSameReplica(task, waiting));
     const others = this.#ofOthers(host, waiting);
     const isContested = others.some((one) => this.#awaitsGrowth(one));
     return others.flatMap((one) => {
       if (one.against < priority) return [];
       const yields =
-        isKeeper ||
+        hasOwnVacancy ||
         one.awaited.has(waiting.serviceId) ||
         (!isContested && mayUseFreed(this.#view, waiting, one.task));
       if (!yields) return one;
@@ -226,7 +226,7 @@ export class Vacancies {
   #vacanciesOn(host: LoadedNode): readonly Vacancy[] {
     const keepers = host.isReady ? this.#keepers.on(host.node.id) : undefined;
     return keepers
-      ? this.#byNode.getOrInsertComputed(host.node.id, () => this.#granted(host, keepers))
+      ? this.#byNode.getOrInsertComputed(host.node.id, () => this.#honouredVacancies(host, keepers))
       : [];
   }
 
@@ -235,7 +235,10 @@ export class Vacancies {
    * preemption. Keeping their reservations would block tasks and help nobody, so they are left out, unless capacity is expected. Among
    * equals, the replica that has run there last comes first.
    */
-  #granted({ node, capacity }: LoadedNode, keepers: ReadonlyMap<string, Task>): readonly Vacancy[] {
+  #honouredVacancies(
+    { node, capacity }: LoadedNode,
+    keepers: ReadonlyMap<string, Task>,
+  ): readonly Vacancy[] {
     const replicas = new Map(
       [...keepers.values()].map((one) => [`${one.serviceId}.${one.slot}`, one]),
     );

@@ -39,8 +39,8 @@ export const taskClientsOf = (view: View, serviceId: string): readonly Client[] 
   [...view.tasksOfService(serviceId)].flatMap((task) => clientOfTask(view, task) ?? []);
 
 /** Returns the client for the name in a certificate, or undefined if it has no access. Its `id` owns its consumers and actors. */
-export const clientOf = (view: View, certified: string): Client | undefined =>
-  view.get('client', certified) ?? clientOfTask(view, view.task(certified));
+export const clientOf = (view: View, certificateName: string): Client | undefined =>
+  view.get('client', certificateName) ?? clientOfTask(view, view.task(certificateName));
 
 /**
  * Returns the client that owns the consumers and actors with this owner ID. A service whose client label was removed still counts
@@ -61,7 +61,7 @@ export function allClients(view: View): readonly Client[] {
 }
 
 export function hasClients(view: View): boolean {
-// The index `client` has a single key, under which it lists all services or tasks with the client label.
+  // The index `client` has a single key, under which it lists all services or tasks with the client label.
   const [service] = view.where('service', 'client', 'client');
   const [task] = view.where('task', 'client', 'client');
   return view.count('client') > 0 || service !== undefined || task !== undefined;

@@ -27,10 +27,10 @@ export function nodeHello(
   if (node !== undefined && isBarred(node, now))
     throw new Fault('ResourceExhausted', `this node ${node.status.message}`);
   if (node === undefined || problem === undefined) return nodeReady(view, nodeId, description, now);
-  const isKnown = node.engineAwaySince !== undefined;
+  const isAlreadyAway = node.engineAwaySince !== undefined;
   const fields = {
     ...descriptionFields(node, description),
-    ...(!isKnown && engineDownFields(node, problem, now)),
+    ...(!isAlreadyAway && engineDownFields(node, problem, now)),
   };
   return Object.keys(fields).length === 0 ? [] : [patchNode(nodeId, fields)];
 }
@@ -68,14 +68,14 @@ function engineDownFields(node: Node, { error, graceMs }: EngineProblem, now: nu
   const before = absenceOf(node) ?? { since: now, until: now };
   const until = Math.max(before.until, before.since + graceMs);
   // The node keeps its tasks unless it has no grace period, or was down already and all of their grace periods have ended.
-  const isHeld = wasDown ? !isGivenUp(node) : graceMs > 0;
+  const keepsTasks = wasDown ? !isGivenUp(node) : graceMs > 0;
   return {
     status: { ...node.status, state: 'down', message: error },
     engineAwaySince: node.engineAwaySince ?? now,
     unreachableAt: undefined,
     ...absentFields(
       { ...before, reason: 'engine-away', until },
-      isHeld ? Math.max(until, node.heldUntil ?? until) : undefined,
+      keepsTasks ? Math.max(until, node.heldUntil ?? until) : undefined,
     ),
     restUntil: undefined,
     ...(!wasDown && { outages: withOutage(node.outages ?? [], { at: now }) }),

@@ -47,12 +47,12 @@ export function keysAfterRenewal(
   const isRecent = ({ seenAt }: IssuedKey, ms: number): boolean => now - seenAt < ms;
   // A repeated request needs no write while the same keys are the newest ones, and less than half of their retention has passed.
   const last = known.slice(-current.length);
-  const isSame =
+  const isAlreadyRecorded =
     last.length === current.length &&
     last.every(
       (one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyRetentionMs / 2),
     );
-  if (isSame) return 'unchanged';
+  if (isAlreadyRecorded) return 'unchanged';
   const former = known.filter(
     (one) =>
       !current.includes(one.key) &&

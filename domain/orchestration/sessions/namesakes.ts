@@ -53,11 +53,13 @@ class NameOwners {
       if (!isSame) this.#passOn(before, name);
       const holder = this.holder(after, name);
       // An earlier version may have let both nodes own the name. The older node keeps it.
-      const isFirst = isSame && this.#owns(before, name) && isOlder(before, holder ?? before);
+      const keepsAsOlderOwner =
+        isSame && this.#owns(before, name) && isOlder(before, holder ?? before);
       // A node that has just joined, and so has no description yet, takes the name from an owner that is down.
-      const isFree = holder !== undefined && before.description === undefined && isGone(holder);
-      this.#setOwns(after, name, holder === undefined || isFirst || isFree);
-      if (isFree) this.#setOwns(holder, name, false);
+      const takesFromDownOwner =
+        holder !== undefined && before.description === undefined && isGone(holder);
+      this.#setOwns(after, name, holder === undefined || keepsAsOlderOwner || takesFromDownOwner);
+      if (takesFromDownOwner) this.#setOwns(holder, name, false);
     }
   }
   leave(node: Node): void {

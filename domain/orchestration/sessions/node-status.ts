@@ -47,14 +47,14 @@ export const descriptionFields = (node: Node, description: NodeDescription) =>
 function descriptionChanges(
   node: Node,
   description: NodeDescription,
-  more: object = {},
+  extraFields: object = {},
 ): readonly Change[] {
   const withAddress = withReportedAddress(node, description);
   const fields = {
     ...descriptionFields(node, description),
     ...(withAddress !== node && { status: withAddress.status }),
     ...(node.stoppedAt !== undefined && { stoppedAt: undefined }),
-    ...more,
+    ...extraFields,
   };
   return Object.keys(fields).length === 0 ? [] : [patchNode(node.id, fields)];
 }
@@ -128,7 +128,7 @@ export function nodesSilent(
 ): readonly Change[] {
   const nodes = nodeIds
     .map((id) => view.node(id))
-    .filter((node): node is Node => node !== undefined && !isLost(node));
+    .filter((node): node is Node => node !== undefined && !isDeclaredSilent(node));
   /** Returns the fields that keep the node's tasks in place. `until` is their earliest eviction, or undefined if none are kept. */
   const holdFields = (node: Node, reason: Absence['reason'], until: number | undefined) => {
     const before = absenceOf(node);
@@ -154,10 +154,10 @@ export function nodesSilent(
       );
   }
   // Tasks that were already given up while the engine did not respond get no second grace period.
-  const silent = new Map(
+  const hasTasksToKeepByNode = new Map(
     lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
   );
-  const evictionTimes = heldUntil(view.list('node'), silent, now, isSilent);
+  const evictionTimes = heldUntil(view.list('node'), hasTasksToKeepByNode, now, isSilent);
   const failed = lost.map((node, i) => {
     const evictionTime = evictionTimes[i];
     const outage: Outage = {
@@ -174,7 +174,7 @@ export function nodesSilent(
 }
 
 /** Reports whether the node was already declared silent. A node that is down only because of its engine can still fall silent. */
-const isLost = ({ status, engineAwaySince }: Node): boolean =>
+const isDeclaredSilent = ({ status, engineAwaySince }: Node): boolean =>
   status.state === 'down' && engineAwaySince === undefined;
 
 export const hasTasks = (view: View, nodeId: string): boolean => {
@@ -186,7 +186,7 @@ export const hasTasks = (view: View, nodeId: string): boolean => {
 export function nodeLeft(view: View, nodeId: string): readonly Change[] {
   const node = view.node(nodeId);
   if (node === undefined) return [];
-  if (isLost(node) && absenceOf(node) === undefined) return [];
+  if (isDeclaredSilent(node) && absenceOf(node) === undefined) return [];
   return [patchNode(nodeId, { ...downFields(node), heldUntil: undefined, absence: undefined })];
 }
 

@@ -57,11 +57,11 @@ export function heldUntil(
   }
   // The pause between two evictions. It is 0 unless this is a mass failure.
   const stepMs = lost < massNodesMin || lost < healthy ? 0 : takeOverMs / Math.max(1, healthy);
-  let next = stepMs === 0 ? now : Math.max(now, lastGivenUpAt + stepMs);
+  let nextEvictionAt = stepMs === 0 ? now : Math.max(now, lastGivenUpAt + stepMs);
   return Array.from(silent.values(), (hasTasks) => {
     if (!hasTasks) return undefined;
-    const until = next;
-    next += stepMs;
+    const until = nextEvictionAt;
+    nextEvictionAt += stepMs;
     return until;
   });
 }

@@ -3,7 +3,7 @@ import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 
 /** The beginning of the status message for a duplicate WireGuard key. It also identifies that message when it is to be cleared. */
-const refusal = 'its key for encrypted networks is that of node';
+const duplicateKeyPrefix = 'its key for encrypted networks is that of node';
 
 /**
  * Removes a key for encrypted networks from a node's description if another node has it, since that one would lose its packets. The node
@@ -24,9 +24,11 @@ export function withOwnKey(
   const fields = change?.op === 'patch' && change.kind === 'node' ? change.fields : {};
   const { status = node.status } = fields;
   const message =
-    holder === undefined ? '' : `${refusal} ${holder.id}: remove its wireguard.key and restart it`;
+    holder === undefined
+      ? ''
+      : `${duplicateKeyPrefix} ${holder.id}: remove its wireguard.key and restart it`;
   // The message is set or cleared only on a ready node, and never replaces one about another problem.
-  const mayReplaceMessage = status.message === '' || status.message.startsWith(refusal);
+  const mayReplaceMessage = status.message === '' || status.message.startsWith(duplicateKeyPrefix);
   if (status.state !== 'ready' || !mayReplaceMessage || status.message === message)
     return change === undefined ? [] : [change];
   return [patchNode(nodeId, { ...fields, status: { ...status, message } })];
@@ -35,11 +37,11 @@ export function withOwnKey(
 /** Finds another node that had the key first; the older one if an earlier version stored it for both. */
 function holderOf(view: View, node: Node, key: string | undefined): Node | undefined {
   if (key === undefined) return undefined;
-  const isKnown = node.description?.wireguardKey === key;
+  const hadKeyBefore = node.description?.wireguardKey === key;
   for (const other of view.where('node', 'wireguardKey', key)) {
     if (other.id === node.id) continue;
     const isOlder = node.meta.createdAt < other.meta.createdAt;
-    if (!(isKnown && isOlder)) return other;
+    if (!(hadKeyBefore && isOlder)) return other;
   }
   return undefined;
 }

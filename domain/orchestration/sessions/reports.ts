@@ -34,7 +34,7 @@ export function taskReports(
     }
     // A status is stored if it advances the task's state, or has news within the same state.
     const isUpdate =
-      accepts(task, status) ||
+      advancesState(task, status) ||
       isProgress(task, status, ctx.now) ||
       isHealthUpdate(view, task, status);
     if (!isUpdate) return unnamedVolumeChanges(task, status);
@@ -58,8 +58,10 @@ function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number):
   const { state, exitedBeforeShutdown } = status;
   if (exitedBeforeShutdown) return false;
   const backAt = view.node(task.nodeId)?.backAt ?? 0;
-  const isFound = task.meta.createdAt < backAt && now < backAt + limits.findingMs;
-  return isFound && task.desired === 'running' && (state === 'failed' || state === 'complete');
+  const isSoonAfterReturn = task.meta.createdAt < backAt && now < backAt + limits.findingMs;
+  return (
+    isSoonAfterReturn && task.desired === 'running' && (state === 'failed' || state === 'complete')
+  );
 }
 
 /** Removes a container ID that another node has reported first, since containers are found by it. */
@@ -71,7 +73,7 @@ function withoutForeignContainer(view: View, nodeId: string, status: TaskStatus)
   return rest;
 }
 
-const accepts = (task: Task, status: TaskStatus): boolean =>
+const advancesState = (task: Task, status: TaskStatus): boolean =>
   taskStateRank[status.state] !== undefined &&
   !isTerminal(task.status.state) &&
   isAdvance(task.status.state, status.state);
@@ -91,8 +93,9 @@ const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
 function isHealthUpdate(view: View, task: Task, status: TaskStatus): boolean {
   if (task.status.state !== 'running' || status.state !== 'running') return false;
   // the label may have been removed since the check began to fail
-  const isOfMember = [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
-  return isOfMember && status.at > task.status.at;
+  const isDatabaseMember =
+    [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
+  return isDatabaseMember && status.at > task.status.at;
 }
 
 /** Returns the change that adds a container's anonymous volumes. An upgraded node reports them once for a container that already runs. */

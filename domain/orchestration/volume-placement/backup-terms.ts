@@ -46,9 +46,9 @@ export function repositoryOf(view: View, { spec }: Task): string | undefined {
 export function lastBackupOf(home: Home): number | undefined {
   const { dataId } = home.backup ?? {};
   const homes = homesOf(home);
-  const isPresent =
+  const isOfCurrentData =
     dataId === undefined || homes.length === 0 || homes.some((copy) => copy.dataId === dataId);
-  return isPresent ? home.lastBackupAt : undefined;
+  return isOfCurrentData ? home.lastBackupAt : undefined;
 }
 
 /**
@@ -83,28 +83,28 @@ const mayBeCache = ({ id, anonymousOf }: Home): boolean =>
 export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
   const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
   const repository = repositoryOf(view, task);
-  const isNew = home.newHistoryAt !== undefined;
+  const startsNewHistory = home.newHistoryAt !== undefined;
   // The repository has held a backup of this volume before, so the task must find it.
   const isRepositoryUsed =
-    !isNew &&
+    !startsNewHistory &&
     home.lastBackupAt !== undefined &&
     (home.backup?.repository ?? repository) === repository;
   // The last backup was of this data, so it continues the newest history. `isChosen` data was restored or imported by a user.
   const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
   // No snapshot may be removed while a verification or a restore needs the repository.
-  const isRead = volumesSavedBy(task.spec).some(
+  const isRepositoryBeingRead = volumesSavedBy(task.spec).some(
     (name) => view.get('home', name)?.verification?.request ?? isRestoredFrom(view, name),
   );
-  const other = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
+  const otherJob = backupJobsOf(view, home.id).find(({ id }) => id !== task.serviceId);
   return compact({
     isRepositoryUsed,
     mayInherit,
     // Whether this data may begin a new history beside those of other data.
-    mayBranch: isChosen || isNew || mayBeCache(home),
+    mayBranch: isChosen || startsNewHistory || mayBeCache(home),
     dataId,
     verified: home.verification?.passed,
-    alsoKeep: retentionIn(other, home.id),
+    alsoKeep: retentionIn(otherJob, home.id),
     listedInside: listedInside(view, home, nodeId),
-    skipsRetention: isRead || undefined,
+    skipsRetention: isRepositoryBeingRead || undefined,
   });
 }

@@ -148,15 +148,15 @@ export function anonymousHomesOf(view: View, slot: Claimant): readonly Home[] {
   const homes = [...view.where('home', 'anonymousOf', `${slot.serviceId}.${slot.slot}`)];
   if (homes.length === 0 || policyOfSlot(view, slot) === 'any') return [];
   const { serviceLabels } = slot;
-  const present = view.service(slot.serviceId)?.spec.Labels ?? serviceLabels;
+  const currentLabels = view.service(slot.serviceId)?.spec.Labels ?? serviceLabels;
   // The slot's own labels select the paths, but the service's current labels can turn off the keeping of anonymous volumes.
-  const keeper = {
+  const retentionSettings = {
     serviceLabels,
-    ...(!mayKeepAnonymous(present) && { discardsData: true as const }),
+    ...(!mayKeepAnonymous(currentLabels) && { discardsData: true as const }),
   };
   return homes.filter(({ id }) => {
     const path = anonymousPathOf(id);
-    return keepsAnonymousAt(keeper, path) && !isMountedOver(slot.spec, path);
+    return keepsAnonymousAt(retentionSettings, path) && !isMountedOver(slot.spec, path);
   });
 }
 

@@ -99,11 +99,11 @@ export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCop
 /** Returns the record in its stored form, without metadata, undefined fields and flags that have ceased to apply. */
 export function recordOf(home: Home): Home {
   // Once the volume has a home, the search of the nodes for it (`survey`) and a `volume release` are over.
-  const settled = homesOf(home).length > 0 && { survey: undefined, isReleased: undefined };
+  const clearedOnceHomed = homesOf(home).length > 0 && { survey: undefined, isReleased: undefined };
   const hasData = homesOf(home).some(({ confirmedAt }) => confirmedAt !== undefined);
   return compact({
     ...home,
-    ...settled,
+    ...clearedOnceHomed,
     ...((hasData || home.isReleased || home.isShared) && { wasDeleted: undefined }),
     ...(home.backup && { backup: compact(home.backup) }),
     meta: undefined,

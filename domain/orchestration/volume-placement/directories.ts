@@ -163,7 +163,7 @@ export function checkDirectories(
   before?: Labels,
 ): void {
   const listed = directoriesIn(labels);
-  const known = new Set(directoriesIn(before).map(({ path }) => path));
+  const previouslyListed = new Set(directoriesIn(before).map(({ path }) => path));
   const refuse = (why: string): Error => invalid(`label ${directoriesLabel}: ${why}`);
   if (listed.length > limits.directoriesMax)
     throw refuse(`it lists more than ${limits.directoriesMax} paths`);
@@ -174,7 +174,7 @@ export function checkDirectories(
       directoryOfMount([entry], mount) !== undefined ||
       directoriesOfMount(listed, mount).includes(entry);
     // Only a newly listed path needs a bind mount, so that an update can remove a mount without changing the label.
-    if (!known.has(path) && !mounts.some(isUsedBy))
+    if (!previouslyListed.has(path) && !mounts.some(isUsedBy))
       throw refuse(
         `the service has no bind mount from ${shown}. List paths on the node, each as PATH or PATH=${directoryMethods.join('|')}`,
       );

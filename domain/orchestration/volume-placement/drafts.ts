@@ -78,26 +78,32 @@ export class HomeDrafts {
   /** Records that a slot uses the volume on this node from now on. */
   bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
     const home = this.get(name) ?? { id: name, copies: [] };
-    const known = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
+    const existingOrNewCopy = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
     // Neither a volume on network storage nor the target of an unfinished transfer records its slots.
-    if (home.isShared || isUnfinished(known)) return;
-    const firstTasks = withTask(isNew ? [] : known.firstTasks, taskId);
-    if (known.users.includes(user)) {
-      if (firstTasks !== known.firstTasks) this.set(withFirstTasks(home, known, firstTasks));
+    if (home.isShared || isUnfinished(existingOrNewCopy)) return;
+    const firstTasks = withTask(isNew ? [] : existingOrNewCopy.firstTasks, taskId);
+    if (existingOrNewCopy.users.includes(user)) {
+      if (firstTasks !== existingOrNewCopy.firstTasks)
+        this.set(withFirstTasks(home, existingOrNewCopy, firstTasks));
       return;
     }
-    const own = { ...known, firstTasks };
+    const updatedCopy = { ...existingOrNewCopy, firstTasks };
     // A full list of slots first drops those of removed services.
-    const isFull = own.users.length >= limits.volumeUsersMax;
+    const isFull = updatedCopy.users.length >= limits.volumeUsersMax;
     const others = isFull
-      ? own.users.filter((other) => serviceOfUser(this.#view, other))
-      : own.users;
+      ? updatedCopy.users.filter((other) => serviceOfUser(this.#view, other))
+      : updatedCopy.users;
     // For a tracked directory, copies that were only found on other nodes are dropped: the same path there is an unrelated directory.
     const copies = home.copies.filter(
-      (copy) => copy === known || copy.state !== 'found' || !isDirectory(name),
+      (copy) => copy === existingOrNewCopy || copy.state !== 'found' || !isDirectory(name),
     );
     this.set(
-      bound({ ...home, copies }, own, user, [...others, user].slice(0, limits.volumeUsersMax)),
+      bound(
+        { ...home, copies },
+        updatedCopy,
+        user,
+        [...others, user].slice(0, limits.volumeUsersMax),
+      ),
     );
   }
 

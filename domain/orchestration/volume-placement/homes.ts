@@ -112,18 +112,20 @@ function candidatesFor(
   if (claim.owner !== undefined && live.length > 0) return live;
   const isPinned = claim.isPinned && !home.isShared;
   // A pinned replica shares a home unless its placement rules keep it away. Others share only homes that their service does not use yet.
-  const shared = live.filter((copy) =>
+  const shareable = live.filter((copy) =>
     isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
   );
-  if (shared.length > 0) return shared;
-  const fitting = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
-  if (!isPinned || live.length > 0) return fitting;
+  if (shareable.length > 0) return shareable;
+  const allowedFound = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
+  if (!isPinned || live.length > 0) return allowedFound;
   // The user still chooses among several copies, but a mark tells which one to advise.
-  if (fitting.some(isOutdatedCopy)) return fitting.filter(isOutdatedCopy);
+  if (allowedFound.some(isOutdatedCopy)) return allowedFound.filter(isOutdatedCopy);
   // If the constraints rule out all found copies, they still count, so that the task does not start empty elsewhere. That does not apply
   // to a directory: the same path on a node that the service may not use is unrelated.
-  const isBinding = fitting.length === 0 && !isDirectory(home.id);
-  return ambiguityWait(view, task, home, fitting) ?? (isBinding ? found : fitting);
+  const countsExcludedCopies = allowedFound.length === 0 && !isDirectory(home.id);
+  return (
+    ambiguityWait(view, task, home, allowedFound) ?? (countsExcludedCopies ? found : allowedFound)
+  );
 }
 
 /** Returns a wait if it is unclear which copy has the data: too many nodes have one, or a node that may have one has not responded. */
@@ -140,16 +142,16 @@ function ambiguityWait(
     return {
       err: `volume ${id} exists on ${listed(found.map((copy) => hostOfCopy(view, copy)))}: choose a copy with ${adopt}`,
     };
-  const silent = survey?.silent.find(
+  const silentNodeId = survey?.silent.find(
     (nodeId) => view.node(nodeId) && constraintsAllow(task, view.node(nodeId)),
   );
-  if (silent === undefined) return undefined;
+  if (silentNodeId === undefined) return undefined;
   const choice =
     found.length > 0
       ? `choose a copy with ${adopt}`
       : `start empty with "natswarm volume release ${shellWord(id)}"`;
   return {
-    err: `volume ${id} may exist on node ${hostOfNode(view, silent)}, which does not respond: bring it back, or ${choice}`,
+    err: `volume ${id} may exist on node ${hostOfNode(view, silentNodeId)}, which does not respond: bring it back, or ${choice}`,
   };
 }
 

@@ -241,12 +241,12 @@ export function withObservation(
     state: wasMissing ? 'live' : copy.state,
     ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
   };
-  const isReplaced = hasOtherData || (wasMissing && copy.dataId === undefined);
+  const wasRecreated = hasOtherData || (wasMissing && copy.dataId === undefined);
   // After `volume release`, an empty copy has no old data to protect, so it becomes `found`, which tasks may mount again.
   const isBlank =
     home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
   if (isBlank) return withCopy(home, { ...next, state: 'found' });
-  if (!isReplaced) return withCopy(home, next);
+  if (!wasRecreated) return withCopy(home, next);
   // The volume was deleted and created again. A leftover loses its relation to the home, and a home now has other data (rule 4).
   if (!isHome(copy))
     return withCopy(home, {
@@ -296,11 +296,18 @@ export function adopted(home: Home, target: VolumeCopy, now: number): Home {
   const { state, dataId, isChosen } = own ?? {};
   const isHomeAlready = state === 'live' && homesOf(home).length === 1;
   const base = isHomeAlready ? home : superseded(home);
-  const known = state !== 'missing' && { dataId, isChosen };
+  const dataIdentity = state !== 'missing' && { dataId, isChosen };
   // Adopting a recorded copy overrides all move marks so far. If the record lacks the copy, the user was never shown its mark, so
   // that mark still counts.
-  const chosen = own ? acknowledged(base, [own, ...former], now) : acknowledged(base, former);
-  return rehomed(chosen, { ...target, ...known, confirmedAt: now }, former, 'replaced');
+  const withMarksCleared = own
+    ? acknowledged(base, [own, ...former], now)
+    : acknowledged(base, former);
+  return rehomed(
+    withMarksCleared,
+    { ...target, ...dataIdentity, confirmedAt: now },
+    former,
+    'replaced',
+  );
 }
 
 /**
@@ -438,9 +445,12 @@ export function arrived(
   const base =
     kind === 'move' ? home : retired(acknowledged(superseded(home), former), settled, 'replaced');
   // A move passes `isChosen` on. Restored and imported data gets it, except for a deploy's empty import, which only sets the owner.
-  const isBlank = transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
+  const isEmptyImplicitImport =
+    transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
   const isChosen =
-    kind === 'move' ? former[0]?.isChosen : (kind !== 'adopt' && !isBlank) || undefined;
+    kind === 'move'
+      ? former[0]?.isChosen
+      : (kind !== 'adopt' && !isEmptyImplicitImport) || undefined;
   const next = rehomed(
     kind === 'import' ? { ...base, seed: undefined } : base,
     { ...target, isChosen },

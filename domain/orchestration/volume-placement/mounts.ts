@@ -82,11 +82,13 @@ function directoryMountsOf(service: Service): readonly (readonly [string, Mount]
 /** Returns mounts for the anonymous volumes that the service's slots keep. Those of the image are known only from its tasks. */
 function persistentAnonymousMountsOf(view: View, service: Service): readonly Mount[] {
   if (!mayKeepAnonymous(service.spec.Labels)) return [];
-  const given = mountsOf(service).filter(({ Type, Source }) => Type === 'volume' && !Source);
+  const declaredAnonymous = mountsOf(service).filter(
+    ({ Type, Source }) => Type === 'volume' && !Source,
+  );
   const tasks = [...view.tasksOfService(service.id)];
   const paths = new Set(tasks.flatMap(persistentPathsOf));
   return [...paths].map((Target) => ({
-    ...given.find((mount) => mount.Target?.replace(/\/$/, '') === Target),
+    ...declaredAnonymous.find((mount) => mount.Target?.replace(/\/$/, '') === Target),
     Type: 'volume',
     Target,
   }));
@@ -110,13 +112,13 @@ export function connectedGroups(
   const byKey = new Map<string, string[]>();
   for (const name of names)
     for (const key of keysOf(name)) byKey.getOrInsertComputed(key, () => []).push(name);
-  const open = new Set(names.toSorted());
+  const ungrouped = new Set(names.toSorted());
   const groups: string[][] = [];
-  for (const first of open) {
+  for (const first of ungrouped) {
     const group = new Set([first]);
     // Iterating over a Set also visits the names that are added meanwhile.
     for (const name of group) {
-      open.delete(name);
+      ungrouped.delete(name);
       for (const other of keysOf(name).flatMap((key) => byKey.get(key) ?? [])) group.add(other);
     }
     groups.push([...group].sort());

@@ -25,12 +25,12 @@ export function occupiedTargetText(
   target: DescribedCopy,
   source: DescribedCopy | undefined,
 ): string {
-  const word = volumeDisplayName(volume);
+  const displayName = volumeDisplayName(volume);
   const incoming = source
     ? ` The copy on ${source.hostname ?? 'the source'} (${summaryText(source)}) would replace it. A newer copy may be one that a service has started empty.`
     : '';
   return (
-    `the target already has data in volume ${word}${target.hostname ? ` on ${target.hostname}` : ''} (${summaryText(target)}).${incoming} ` +
-    `To keep and use the target's data, run "natswarm volume adopt ${shellWord(word)} --node ${shellWord(target.hostname ?? 'NODE')}", which deletes nothing. To replace it, add --overwrite`
+    `the target already has data in volume ${displayName}${target.hostname ? ` on ${target.hostname}` : ''} (${summaryText(target)}).${incoming} ` +
+    `To keep and use the target's data, run "natswarm volume adopt ${shellWord(displayName)} --node ${shellWord(target.hostname ?? 'NODE')}", which deletes nothing. To replace it, add --overwrite`
   );
 }

@@ -31,8 +31,10 @@ export function singleDatabasePathOf(view: View, service: Draft<'service'>): str
     const own = users.filter((user) => user.replace(/\.\d+$/, '') === Name);
     return own.length === 0 ? peak === 1 : own.length === 1;
   };
-  const common = mounts.filter(({ Source = '' }) => !isTemplate(Source)).find(hasHadOneReplica);
-  if (common) return common.Target;
+  const sharedMount = mounts
+    .filter(({ Source = '' }) => !isTemplate(Source))
+    .find(hasHadOneReplica);
+  if (sharedMount) return sharedMount.Target;
   // An image often has a further `VOLUME` around the one that the user has mounted for each slot.
   if (mounts.some(({ Source = '' }) => isPerSlot(Source, first))) return undefined;
   // Otherwise the database may be in an anonymous volume. If slot 2 has such volumes too, there has been a second replica.

@@ -49,8 +49,8 @@ export function planMeasurement(
   // limit is used, so that they do not keep new volumes from being tracked.
   if (!next.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
   // A tombstone drops all other fields, or the results of the volume's backups and verifications would still be reported.
-  const mark: Home = { id: home.id, copies: [], wasDeleted: true };
-  if (!sameData(recordOf(home), mark)) return [putHome(mark)];
+  const tombstone: Home = { id: home.id, copies: [], wasDeleted: true };
+  if (!sameData(recordOf(home), tombstone)) return [putHome(tombstone)];
   return ageMs > limits.deletedHomeRetentionMs ? removal : [];
 }
 

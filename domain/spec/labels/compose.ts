@@ -28,20 +28,22 @@ export function withLabelledFields(spec: TaskSpec): TaskSpec {
   const { ContainerSpec: container } = spec;
   const {
     [groupsLabel]: groups,
-    [noNewPrivilegesLabel]: confined,
+    [noNewPrivilegesLabel]: noNewPrivileges,
     ...labels
   } = container.Labels ?? {};
   // A sidecar uses its owner's networks, so the one that docker stack deploy gives every service is removed.
   const task = ownerNameOf(spec) === undefined ? spec : compact({ ...spec, Networks: undefined });
-  if ((groups ?? confined) === undefined) return task;
-  if (!['true', 'false'].includes(confined ?? 'true'))
+  if ((groups ?? noNewPrivileges) === undefined) return task;
+  if (!['true', 'false'].includes(noNewPrivileges ?? 'true'))
     throw invalid(`label ${noNewPrivilegesLabel} must be true or false`);
   const privileges = { CredentialSpec: null, SELinuxContext: null, ...container.Privileges };
   const ContainerSpec = compact({
     ...container,
     Labels: Object.keys(labels).length > 0 ? labels : undefined,
     ...(groups && { Groups: groups.split(',').map((group) => group.trim()) }),
-    ...(confined && { Privileges: { ...privileges, NoNewPrivileges: confined === 'true' } }),
+    ...(noNewPrivileges && {
+      Privileges: { ...privileges, NoNewPrivileges: noNewPrivileges === 'true' },
+    }),
   });
   return { ...task, ContainerSpec };
 }

@@ -160,10 +160,10 @@ function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
       scheme: scheme === 'http' ? undefined : scheme,
     }),
   };
-  const others = read('redirectFrom', forms.hosts);
-  if (others === undefined) return [route];
+  const redirectedHosts = read('redirectFrom', forms.hosts);
+  if (redirectedHosts === undefined) return [route];
   const options = { ...hsts, redirectTo: hosts[0] as string };
-  return [route, { ...route, hosts: others, auth: undefined, options }];
+  return [route, { ...route, hosts: redirectedHosts, auth: undefined, options }];
 }
 
 /** Parses a service's routes, and throws for invalid labels. Returns undefined for a service without routes. */
@@ -185,12 +185,12 @@ export function checkHttpLabels(labels: Labels): readonly HttpRoute[] | undefine
 }
 
 /** Caches the parsed routes, because each change of a route reads the labels of all services with routes. */
-const known = new WeakMap<Labels, readonly HttpRoute[]>();
+const routesByLabels = new WeakMap<Labels, readonly HttpRoute[]>();
 
 /** Returns a service's routes, or undefined if it has none. Invalid labels, which earlier versions may have stored, give no routes. */
 export function httpRoutesOf(labels: Labels | null | undefined): readonly HttpRoute[] | undefined {
   if (!labels || httpLabelsIn(labels).length === 0) return undefined;
-  const routes = entryIn(known, labels, () => {
+  const routes = entryIn(routesByLabels, labels, () => {
     try {
       return checkHttpLabels(labels) ?? [];
     } catch {

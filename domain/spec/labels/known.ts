@@ -90,18 +90,19 @@ const resemblesOwnLabel = (name: string): boolean =>
  * @param before the object's present labels, which may stay
  */
 export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
-  const own: readonly string[] = knownLabels[holder];
+  const accepted: readonly string[] = knownLabels[holder];
   for (const name of Object.keys(labels)) {
     // The label of a named HTTP route, such as `natswarm.http.admin.auth`, is listed as `natswarm.http.auth`.
-    const plain = withoutRouteName(name);
-    if (own.includes(plain) || Object.hasOwn(before, name) || !resemblesOwnLabel(name)) continue;
-    const right = holders
-      .filter((one) => (knownLabels[one] as readonly string[]).includes(plain))
+    const genericName = withoutRouteName(name);
+    if (accepted.includes(genericName) || Object.hasOwn(before, name) || !resemblesOwnLabel(name))
+      continue;
+    const rightPlaces = holders
+      .filter((one) => (knownLabels[one] as readonly string[]).includes(genericName))
       .map((one) => `the ${one}'s${hints[one]}`);
-    if (right.length > 0) throw invalid(`label ${name} is ${right.join('; or ')}`);
+    if (rightPlaces.length > 0) throw invalid(`label ${name} is ${rightPlaces.join('; or ')}`);
     const hint =
-      own.length > 0
-        ? suggestionOrChoices(name, labelsOfSameRoute(name) ?? own)
+      accepted.length > 0
+        ? suggestionOrChoices(name, labelsOfSameRoute(name) ?? accepted)
         : `: a ${holder} has none that begin with natswarm`;
     throw invalid(`unknown label ${name}${hint}`);
   }
@@ -115,6 +116,6 @@ export function checkServiceLabelNames(
   const ofServices = before.map((spec) => spec?.Labels);
   checkLabelNames('service', labels, Object.assign({}, ...ofServices));
   const ofContainers = before.map((spec) => spec?.TaskTemplate.ContainerSpec.Labels);
-  const own = TaskTemplate.ContainerSpec.Labels ?? {};
-  checkLabelNames('container', own, Object.assign({}, ...ofContainers));
+  const containerLabels = TaskTemplate.ContainerSpec.Labels ?? {};
+  checkLabelNames('container', containerLabels, Object.assign({}, ...ofContainers));
 }

@@ -105,16 +105,19 @@ function connectionsTargetOf(labels: Labels): ScaleTarget | undefined {
 type RuledSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'EndpointSpec'>;
 
 /** Reports whether the service scales to zero while it has no connections, which `natswarm.scale.min=0` enables. */
-const sleeps = (labels: Labels): boolean => countIn(labelOf(labels, names.min) ?? '', 0) === 0;
+const scalesToZero = (labels: Labels): boolean =>
+  countIn(labelOf(labels, names.min) ?? '', 0) === 0;
 
 /** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
 export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
   // The maximum is required, except for a service that scales to zero: that one has at most one replica by default.
-  const max = countIn(labelOf(spec.Labels, names.max) ?? (sleeps(spec.Labels) ? '1' : ''));
+  const max = countIn(labelOf(spec.Labels, names.max) ?? (scalesToZero(spec.Labels) ? '1' : ''));
   if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
-  const used = (['cpu', 'memory'] as const).flatMap((measure) => targetOf(spec, measure) ?? []);
+  const resourceTargets = (['cpu', 'memory'] as const).flatMap(
+    (measure) => targetOf(spec, measure) ?? [],
+  );
   const others = [loadTargetOf(spec.Labels), connectionsTargetOf(spec.Labels)];
-  const targets = [...used, ...others.filter((target) => target !== undefined)];
+  const targets = [...resourceTargets, ...others.filter((target) => target !== undefined)];
   const min = Math.min(max, countIn(labelOf(spec.Labels, names.min) ?? '1', 0) ?? 1);
   return targets.length === 0 && min > 0 ? undefined : { min, max, targets };
 }
@@ -174,13 +177,14 @@ function checkConnectionLabels(spec: RuledSpec): void {
   );
   if (connections !== undefined && countIn(connections) === undefined)
     throw invalid(`label ${names.connections} must be a number from 1 to ${limits.replicasMax}`);
-  const isSleeper = sleeps(spec.Labels);
-  if (idle !== undefined && !isSleeper) throw invalid(`label ${names.idle} needs ${names.min}=0`);
+  const mayScaleToZero = scalesToZero(spec.Labels);
+  if (idle !== undefined && !mayScaleToZero)
+    throw invalid(`label ${names.idle} needs ${names.min}=0`);
   if (idle !== undefined && idleIn(idle) === undefined)
     throw invalid(`label ${names.idle} must be a duration from 30s to 30d, such as 10m`);
-  if ((connections !== undefined || isSleeper) && !hasEntrance(spec))
+  if ((connections !== undefined || mayScaleToZero) && !hasEntrance(spec))
     throw invalid(
-      `label ${isSleeper ? `${names.min}=0` : names.connections} requires a published port or a virtual IP: set --publish or --network`,
+      `label ${mayScaleToZero ? `${names.min}=0` : names.connections} requires a published port or a virtual IP: set --publish or --network`,
     );
 }
 
@@ -202,7 +206,7 @@ export function checkScaleLabels(spec: RuledSpec): void {
     (name) => labelOf(Labels, name) !== undefined,
   );
   // Only a service that scales to zero and has no scaling target may omit the maximum, which is then 1.
-  if (labelOf(Labels, names.max) === undefined && (target !== undefined || !sleeps(Labels)))
+  if (labelOf(Labels, names.max) === undefined && (target !== undefined || !scalesToZero(Labels)))
     throw invalid(`label ${target ?? given} needs the label ${names.max}`);
   checkLoadLabels(Labels);
   checkConnectionLabels(spec);

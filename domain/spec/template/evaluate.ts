@@ -75,9 +75,9 @@ export class Evaluation {
 
   /** Runs a function in a new scope: the variables that it declares are removed afterwards. */
   #scoped<T>(run: () => T): T {
-    const known = this.#expressions.variables.length;
+    const outerVariableCount = this.#expressions.variables.length;
     const result = run();
-    this.#expressions.variables.length = known;
+    this.#expressions.variables.length = outerVariableCount;
     return result;
   }
 

@@ -171,11 +171,11 @@ export class Expressions {
   }
 
   /** Implements `and` and `or`: returns the first argument whose truth is `stopsAt`, or else the last one. The rest is not evaluated. */
-  #shortCircuit(wanted: boolean, args: readonly Operand[], piped: Piped, dot: Any): Any {
+  #shortCircuit(stopsAt: boolean, args: readonly Operand[], piped: Piped, dot: Any): Any {
     let value: Any;
     for (const arg of args) {
       value = this.#argument(arg, 'any', dot);
-      if (isTrue(value) === wanted) return value;
+      if (isTrue(value) === stopsAt) return value;
     }
     return piped === nothing ? value : piped;
   }

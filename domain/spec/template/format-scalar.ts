@@ -97,14 +97,18 @@ export function formatInteger(
   if (verb === 'c' || verb === 'q') return formatCharacter(value, verb, format);
   if (verb === 'U') return formatUnicode(value, format);
   if (!Object.hasOwn(bases, verb)) return undefined;
-  const isByte = format.goSyntax === true && type === 'uint8';
-  const shownVerb = isByte ? 'x' : verb;
+  const isGoSyntaxByte = format.goSyntax === true && type === 'uint8';
+  const shownVerb = isGoSyntaxByte ? 'x' : verb;
   if (format.precision === 0 && value === 0n) return ' '.repeat(format.width ?? 0);
   const negative = value < 0n;
   const plus = has(format, '+') ? '+' : has(format, ' ') ? ' ' : '';
   const sign = negative ? '-' : plus;
   const digits = digitsOf(negative ? -value : value, shownVerb, format, sign.length);
-  return pad(sign + (isByte ? '0x' : prefixOf(shownVerb, digits, format)) + digits, format, false);
+  return pad(
+    sign + (isGoSyntaxByte ? '0x' : prefixOf(shownVerb, digits, format)) + digits,
+    format,
+    false,
+  );
 }
 
 function prefixOf(verb: string, digits: string, format: Directive): string {

@@ -4,7 +4,7 @@ import { CallError, unsupported } from './error.ts';
 import { type Directive, formatFloat, formatInteger, formatString, pad } from './format-scalar.ts';
 import { type Nil, type Struct, sortedEntries, string, typeOf, type Value } from './value.ts';
 
-const plain: Directive = { flags: '', width: undefined, precision: undefined };
+const noModifiers: Directive = { flags: '', width: undefined, precision: undefined };
 
 /** Joins pieces up to a size limit, because widths and repeated arguments could produce more text than memory holds. */
 class Output {
@@ -22,14 +22,15 @@ export function sprint(values: readonly (Value | Nil)[]): string {
   for (const [i, value] of values.entries()) {
     const before = values[i - 1];
     if (i > 0 && before?.kind !== 'string' && value?.kind !== 'string') out.add(' ');
-    out.add(show(value, 'v', plain));
+    out.add(show(value, 'v', noModifiers));
   }
   return out.text;
 }
 
 export function sprintln(values: readonly (Value | Nil)[]): string {
   const out = new Output();
-  for (const [i, value] of values.entries()) out.add((i > 0 ? ' ' : '') + show(value, 'v', plain));
+  for (const [i, value] of values.entries())
+    out.add((i > 0 ? ' ' : '') + show(value, 'v', noModifiers));
   return `${out.text}\n`;
 }
 
@@ -88,14 +89,23 @@ const bounded = (size: number): number =>
 
 /** Formats one directive with its arguments. */
 function formatDirective(match: readonly (string | undefined)[], args: Arguments): string {
-  const [, flags = '', first = '', wide, point, second = '', precise, third = '', verb = ''] =
-    match;
+  const [
+    ,
+    flags = '',
+    widthIndex = '',
+    widthText,
+    point,
+    precisionIndex = '',
+    precisionText,
+    valueIndex = '',
+    verb = '',
+  ] = match;
   args.begin();
-  args.selectIndex(first);
-  const width = wide === undefined ? undefined : sizeOf(wide, args);
-  args.selectIndex(second);
-  const precision = precise === undefined ? undefined : sizeOf(precise, args);
-  args.selectIndex(third);
+  args.selectIndex(widthIndex);
+  const width = widthText === undefined ? undefined : sizeOf(widthText, args);
+  args.selectIndex(precisionIndex);
+  const precision = precisionText === undefined ? undefined : sizeOf(precisionText, args);
+  args.selectIndex(valueIndex);
   const bad =
     (Number.isNaN(width) ? '%!(BADWIDTH)' : '') + (Number.isNaN(precision) ? '%!(BADPREC)' : '');
   if (verb === '') return `${bad}%!(NOVERB)`;
@@ -130,7 +140,7 @@ export function sprintf(template: string, values: readonly (Value | Nil)[]): str
   return `${out.text})`;
 }
 
-const typed = (value: Value): string => `${typeOf(value)}=${show(value, 'v', plain)}`;
+const typed = (value: Value): string => `${typeOf(value)}=${show(value, 'v', noModifiers)}`;
 
 /** Returns the directive to use for a verb. With `%v`, the flags `#` and `+` have a special meaning. */
 function formatOfVerb(format: Directive, verb: string): Directive {
@@ -190,10 +200,10 @@ function showKind(value: Value, verb: string, format: Directive, isInside: boole
 
 function showStruct(value: Struct, verb: string, format: Directive): string {
   const goSyntax = format.goSyntax === true;
-  const named = goSyntax || format.fieldNames === true;
+  const showsFieldNames = goSyntax || format.fieldNames === true;
   const inner = [...value.fields].map(([name, field]) => {
     const shown = show(field, verb, format, true);
-    return named ? `${name}:${shown}` : shown;
+    return showsFieldNames ? `${name}:${shown}` : shown;
   });
   return goSyntax ? `${value.type}{${inner.join(', ')}}` : `{${inner.join(' ')}}`;
 }

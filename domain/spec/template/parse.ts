@@ -122,13 +122,13 @@ export class Parser {
   }
 
   #branch(kind: 'if' | 'with' | 'range'): Statement {
-    const known = this.#pipelines.variables.length;
+    const outerVariableCount = this.#pipelines.variables.length;
     const pipeline = this.#pipelines.pipeline(kind, '}}');
     if (kind === 'range') this.#loops += 1;
     const { list, ending } = this.#list();
     if (kind === 'range') this.#loops -= 1;
     const otherwise = ending === 'else' ? this.#otherwise(kind) : undefined;
-    this.#pipelines.variables.length = known;
+    this.#pipelines.variables.length = outerVariableCount;
     return { kind, at: pipeline.at, pipeline, body: list, otherwise };
   }
 

@@ -55,9 +55,9 @@ export const hasTag = (snapshot: Pick<StoredSnapshot, 'tags'>, name: string): bo
 const identityOf = (snapshot: StoredSnapshot): string => tagOf(snapshot, 'data') ?? initialHistory;
 
 /** The tag `inherits=ID` is a claim: it says that the snapshot continues the history of the data with that identity. */
-const claim = 'inherits=';
+const claimPrefix = 'inherits=';
 const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
-  tags.filter((tag) => tag.startsWith(claim)).map((tag) => tag.slice(claim.length));
+  tags.filter((tag) => tag.startsWith(claimPrefix)).map((tag) => tag.slice(claimPrefix.length));
 
 /** Returns the complete backups among the stored snapshots, oldest first, each with its history. */
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
@@ -142,7 +142,7 @@ export function nextHistory(
     // claims are repeated, because the snapshot that made them first will expire
     const claims = new Set(own.map(identityOf).filter((id) => id !== dataId));
     return {
-      tags: [`data=${dataId}`, ...[...claims].map((id) => claim + id)],
+      tags: [`data=${dataId}`, ...[...claims].map((id) => claimPrefix + id)],
       previous: own.at(-1),
     };
   };

@@ -84,14 +84,14 @@ export const nodeWarnings = (
 ): WithWarnings =>
   warningsFrom(() => {
     if (condition === undefined) return [];
-    const leaving = condition === 'drained' ? unpinnedOn(view, nodeId) : undefined;
+    const unpinnedVolumes = condition === 'drained' ? unpinnedOn(view, nodeId) : undefined;
     const ofVolumes = byRisk([...view.list('home')]).flatMap((home) => {
       const copy = copiesIn(home, 'live').find((one) => one.nodeId === nodeId);
       if (copy === undefined) return [];
       const volume = strandedVolume(view, home, copy, condition);
       // The advice is `adopt` and not `move`: once the tasks have left, a move would take the new, empty volume as its source.
       const remedy = `its tasks continue on another node without this data. To return to it, activate the node and run "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(hostOfNode(view, nodeId))}"`;
-      if (leaving?.has(home.id)) return copy.isOnNetwork ? [] : [{ ...volume, remedy }];
+      if (unpinnedVolumes?.has(home.id)) return copy.isOnNetwork ? [] : [{ ...volume, remedy }];
       const job = backupJobOf(view, home.id);
       return job ? [volume, strandedJob(view, job, home, copy, condition)] : [volume];
     });
@@ -136,7 +136,7 @@ function dependsOn(home: Home, nodeId: string): boolean {
   return !home.isShared && copies.some((copy) => copy.nodeId === nodeId);
 }
 
-const named = (noun: string, names: readonly string[]): string =>
+const nounWithNames = (noun: string, names: readonly string[]): string =>
   `${noun}${names.length > 1 ? 's' : ''} ${listed(names)}`;
 
 const jobsOf = (view: View, homes: readonly Home[]): readonly string[] => [
@@ -150,7 +150,7 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const host = hostOfNode(view, nodeId);
   const volumes = homes.map((home) => `${home.id} (${protectionOf(view, home, nodeId)})`);
   const jobs = jobsOf(view, homes);
-  const stopped = jobs.length > 0 ? `, and ${named('backup job', jobs)} could not run` : '';
+  const stopped = jobs.length > 0 ? `, and ${nounWithNames('backup job', jobs)} could not run` : '';
   const [move, restore] = [
     `"natswarm volume move --from ${shellWord(host)}"`,
     '"natswarm volume restore VOLUME --to NODE"',
@@ -162,7 +162,7 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const remedy = isNodeUp(view, nodeId)
     ? `Run ${move} first`
     : `Bring the node back and run ${move}${ifLost}`;
-  return `Without node ${host}, the swarm would lose ${named('volume', volumes)}${stopped}. ${remedy}.`;
+  return `Without node ${host}, the swarm would lose ${nounWithNames('volume', volumes)}${stopped}. ${remedy}.`;
 }
 
 /** Returns a sentence about a lost node's volumes that should be released instead of restored; undefined if it has none. */
@@ -179,13 +179,15 @@ export function refillNote(view: View, nodeId: string): string | undefined {
 export function swarmLossNote(view: View): string {
   const homes = byRisk([...view.list('home')].filter((home) => copiesIn(home, 'live').length > 0));
   if (homes.length === 0) return '';
-  const volumes = named(
+  const volumes = nounWithNames(
     'volume',
     homes.map(({ id }) => id),
   );
   const jobs = jobsOf(view, homes);
   const erased =
-    jobs.length > 0 ? `, along with ${named('backup job', jobs)} and the repository secrets` : '';
+    jobs.length > 0
+      ? `, along with ${nounWithNames('backup job', jobs)} and the repository secrets`
+      : '';
   return `The data of ${volumes} stays on disk, but the record of its location is erased${erased}. Run "natswarm volume ls" and "natswarm backup FILE" first.`;
 }
 
@@ -194,7 +196,7 @@ export function backupSecretNote(users: readonly Service[]): string {
   const volumes = users.flatMap(({ spec }) => volumesSavedBy(spec.TaskTemplate));
   const [job, other] = users.filter(({ spec }) => backupPlanOf(spec.TaskTemplate));
   if (job === undefined) return '';
-  return `The backups of ${named('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${shellWord(other ? 'JOB' : job.spec.Name)}" first.`;
+  return `The backups of ${nounWithNames('volume', volumes)} cannot be restored without it, so keep a copy. Backup jobs outlive their stack: run "docker service rm ${shellWord(other ? 'JOB' : job.spec.Name)}" first.`;
 }
 
 /** Appends a note to a refusal that has no final period. */

@@ -155,9 +155,9 @@ function withUse(
   const remaining = records.filter((one) => !isSuperseded(one));
   if (storage !== 'local' || remaining.some(isSame)) return remaining;
   // The record names a task that has not started yet, so that it can be dropped if the start fails. All managers must support that.
-  const isOpen = awaitsStart(task) && levelOf(view.cluster()) >= firstStartLevel;
+  const isProvisional = awaitsStart(task) && levelOf(view.cluster()) >= firstStartLevel;
   const record = { slot, path, nodeId, hostname: hostOfNode(view, nodeId) };
-  return [...remaining, isOpen ? { ...record, firstTask: id } : record];
+  return [...remaining, isProvisional ? { ...record, firstTask: id } : record];
 }
 
 /** Limits the number of records. It drops the oldest records that no task uses, and then the newest of the others. */

@@ -115,8 +115,8 @@ function followFirstTasks(view: View, homes: HomeDrafts, name: string): void {
     if (home === undefined || home.transfer || copy.firstTasks === undefined) continue;
     const tasks = copy.firstTasks.map((id) => view.task(id));
     const isUnstarted = tasks.every((task) => task && (awaitsStart(task) || endedUnstarted(task)));
-    const open = tasks.flatMap((task) => (task && awaitsStart(task) ? task.id : []));
-    homes.set(withFirstTasks(home, copy, isUnstarted ? open : undefined));
+    const stillStarting = tasks.flatMap((task) => (task && awaitsStart(task) ? task.id : []));
+    homes.set(withFirstTasks(home, copy, isUnstarted ? stillStarting : undefined));
   }
 }
 

@@ -10,13 +10,13 @@ export interface RecoveryFile extends RecoveryAccess {
 }
 
 const format = 1;
-const word = v.pipe(v.string(), v.regex(/^[\w+/=-]{1,200}$/));
+const token = v.pipe(v.string(), v.regex(/^[\w+/=-]{1,200}$/));
 const schema = v.object({
   natswarmRecovery: v.literal(format),
-  swarm: word,
+  swarm: token,
   createdAt: v.pipe(v.string(), v.transform(Date.parse), v.finite()),
-  repositoryId: v.pipe(word, v.regex(/^\w+$/)),
-  stateKey: word,
+  repositoryId: v.pipe(token, v.regex(/^\w+$/)),
+  stateKey: token,
   restic: v.string(),
 });
 

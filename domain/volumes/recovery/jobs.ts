@@ -156,7 +156,7 @@ function specOf(
     .sort((a, b) => limitOf(b) - limitOf(a));
   const isPause = method === 'pause';
   // A `pause` job may have several volumes, so each mount carries its own retention. Other jobs have one volume, and carry it themselves.
-  const own = isPause
+  const singleVolumeSettings = isPause
     ? {}
     : { keep: keepOf(volumes[0] ?? ''), service: command && use?.service.spec.Name };
   const empty = emptyJob(Name);
@@ -167,7 +167,7 @@ function specOf(
       Labels: { [managedLabel]: 'managed' },
       TaskTemplate: { ...empty.TaskTemplate, ForceUpdate },
     },
-    { secret: defaults.secret, method, schedule, command, maxDowntime, ...own },
+    { secret: defaults.secret, method, schedule, command, maxDowntime, ...singleVolumeSettings },
     volumes.map((name, i) => jobMount(name, i, isPause ? keepOf(name) : undefined)),
   );
   return convertServiceSpec(spec, { apiVersion: '', newName: () => Name });
@@ -191,9 +191,11 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
   if (recovery.enabledAt === undefined) return removals();
   // A drill (a trial restore beside the real swarm) writes no backups, and an unfinished restore has volumes without their data.
   if (!isRecoveryOn(view)) return [];
-  const handled = recovery.request ? [patchOf('recovery', recoveryId, { request: undefined })] : [];
+  const requestRemoval = recovery.request
+    ? [patchOf('recovery', recoveryId, { request: undefined })]
+    : [];
   // the jobs keep their last valid secret, and the request ends so that its client sees the problem
-  if (repositoryProblem(view, recovery) !== undefined) return handled;
+  if (repositoryProblem(view, recovery) !== undefined) return requestRemoval;
   const labels = new VolumeLabels(view, ctx.now, nextRun);
   const changes: Change[] = [...view.list('home')]
     .filter((home) => isExcluded(home, labels) !== (home.isExcluded === true))
@@ -219,7 +221,7 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
     } else if (isDue || !sameData(spec, job.spec))
       changes.push(withSpec(job, isDue ? withForcedRun(spec) : spec, ctx.now));
   }
-  return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...handled];
+  return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...requestRemoval];
 }
 
 /** Returns the changes that start the users' own scheduled backup jobs after a backup request. */

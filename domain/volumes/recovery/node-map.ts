@@ -35,18 +35,18 @@ function parseMappings(
 ) {
   const map = new Map<Node, NewServer>();
   for (const mapping of mappings) {
-    const [old = '', word] = mapping.split(/=(.*)/);
-    const named = nodes.filter((node) => [node.id, hostOf(node)].includes(old));
+    const [old = '', serverName] = mapping.split(/=(.*)/);
+    const matchingNodes = nodes.filter((node) => [node.id, hostOf(node)].includes(old));
     const server = servers.find(({ destination, hostname }) =>
-      [destination, destination.replace(/^.*@/, ''), hostname].includes(word ?? ''),
+      [destination, destination.replace(/^.*@/, ''), hostname].includes(serverName ?? ''),
     );
-    if (named.length === 0)
+    if (matchingNodes.length === 0)
       throw new Error(
         `--map ${mapping}: the backup has no node ${old}, only ${listed(nodes.map(hostOf))}`,
       );
     if (server === undefined)
       throw new Error(`--map ${mapping}: expected NODE=DESTINATION, with one of the given servers`);
-    for (const node of named) map.set(node, server);
+    for (const node of matchingNodes) map.set(node, server);
   }
   return map;
 }
@@ -82,11 +82,11 @@ export function mapNodes(
   const nodesOf = (server: NewServer): readonly Node[] =>
     nodes.filter((node) => map.get(node) === server);
   for (const node of nodes.filter((one) => !map.has(one))) {
-    const differs = ({ cpu }: NewServer): number =>
+    const architectureMismatch = ({ cpu }: NewServer): number =>
       Number(archOf(cpu) !== archOf(node.description?.platform.architecture ?? cpu));
     const [best] = servers.toSorted(
       (a, b) =>
-        differs(a) - differs(b) ||
+        architectureMismatch(a) - architectureMismatch(b) ||
         nodesOf(a).length - nodesOf(b).length ||
         bytesOn(nodesOf(a)) - bytesOn(nodesOf(b)),
     );

@@ -42,18 +42,19 @@ export function verifiersOf(
   const nodes = [...view.list('node')].filter(
     (node) => spaces.has(node.id) && nodeMatches(constraints, node),
   );
-  const own = view.node(homesOf(home)[0]?.nodeId ?? '');
+  const homeNode = view.node(homesOf(home)[0]?.nodeId ?? '');
   const architectureOf = (node: Node) => node.description?.platform.architecture;
-  const runsImage = (node: Node): boolean => !own || architectureOf(node) === architectureOf(own);
+  const runsImage = (node: Node): boolean =>
+    !homeNode || architectureOf(node) === architectureOf(homeNode);
   const suits = (node: Node): number => Number(!use || constraintsAllow(use.slot, node));
   const freeOn = ({ id }: Node): number => spaces.get(id)?.free ?? 0;
   // A check runs the service's image, so it needs the home's architecture. Nodes on which the service itself may run are preferred,
   // and then those with the most free space.
   const others = nodes
-    .filter((node) => node !== own && (!check || runsImage(node)))
+    .filter((node) => node !== homeNode && (!check || runsImage(node)))
     .sort((a, b) => suits(b) - suits(a) || freeOn(b) - freeOn(a))
     .slice(0, otherNodesMax);
-  const atHome = nodes.filter((node) => node === own);
+  const atHome = nodes.filter((node) => node === homeNode);
   const needsHome =
     check && mountsOf(check.use.service).some(({ Type, ReadOnly }) => Type === 'bind' && ReadOnly);
   return (needsHome ? [...atHome, ...others] : [...others, ...atHome]).map(({ id }) => id);

@@ -24,7 +24,7 @@ import type { VolumeLabels } from './volume-settings.ts';
 
 /** Builds the job that verifies a backup: it restores snapshots into scratch volumes on one node, and may run a check command on them. */
 
-interface Listed {
+interface ListedSnapshot {
   readonly id: string;
   readonly method: string;
   readonly history: string;
@@ -35,7 +35,7 @@ interface Listed {
 export interface ChosenSnapshots {
   readonly nodeId: string;
   /** The snapshot of each volume. The volume being verified comes first. */
-  readonly snapshots: readonly (readonly [volume: string, snapshot: Listed])[];
+  readonly snapshots: readonly (readonly [volume: string, snapshot: ListedSnapshot])[];
 }
 
 const checkTimeoutMsDefault = 120_000;
@@ -69,7 +69,7 @@ export function volumesToVerify(
 export function snapshotsToVerify(
   view: View,
   volumes: readonly string[],
-  lists: readonly (readonly Listed[])[],
+  lists: readonly (readonly ListedSnapshot[])[],
 ): ChosenSnapshots['snapshots'] {
   const chosen = latestTogether(
     lists.map((list, i) => {

@@ -101,22 +101,22 @@ function objectionTo(
 ): string | undefined {
   const absence = homeAbsence(view, home);
   if (absence !== undefined) return absence;
-  const where = (test: (report: Observation) => unknown): string | undefined => {
+  const homeLocationWhere = (test: (report: Observation) => unknown): string | undefined => {
     const one = homesOf(home).find((own) => test(reportOf(own) ?? { size: 'unknown' }));
     return one && `on node ${hostOfCopy(view, one)}`;
   };
-  const missing = where(({ size }) => size === 'missing');
+  const missing = homeLocationWhere(({ size }) => size === 'missing');
   if (missing) return `volume ${home.id} is missing ${missing}`;
-  const own = reportOf(copy);
+  const copyReport = reportOf(copy);
   // The remaining checks protect a copy with content from being erased in favour of a home that has none.
-  if (own?.isEmpty !== false) return undefined;
+  if (copyReport?.isEmpty !== false) return undefined;
   const name = volumeOfCopy(home, copy);
   const host = hostOfCopy(view, copy);
   const advice = `Use it with "natswarm volume adopt ${shellWord(home.id)} --node ${shellWord(host)} --copy ${shellWord(name)}", or run "docker volume rm ${shellWord(name)}" on ${host}`;
-  const empty = where(({ isEmpty }) => isEmpty);
+  const empty = homeLocationWhere(({ isEmpty }) => isEmpty);
   if (empty) return `volume ${home.id} is empty ${empty}, and this copy is not. ${advice}`;
-  const mayHaveFiles = own.noFilesIn !== 'all';
-  const withoutFiles = where(({ noFilesIn }) => noFilesIn);
+  const mayHaveFiles = copyReport.noFilesIn !== 'all';
+  const withoutFiles = homeLocationWhere(({ noFilesIn }) => noFilesIn);
   if (mayHaveFiles && withoutFiles)
     return `only empty directories were found in volume ${home.id} ${withoutFiles}, so this copy may have its last files. ${advice}`;
   return undefined;

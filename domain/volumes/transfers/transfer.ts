@@ -139,9 +139,9 @@ function moveObstacle(
   to: string,
   now: number,
 ): string | undefined {
-  const missing = memberObstacle(view, homes, now, true);
+  const quorumObstacle = memberObstacle(view, homes, now, true);
   const serving = homes.flatMap((home) => usersOf(view, home)).filter(isServing);
-  if (missing !== undefined || serving.length === 0) return missing;
+  if (quorumObstacle !== undefined || serving.length === 0) return quorumObstacle;
   const bySlot = new Map(
     [...arrivingOn(view, to), ...serving].map((one) => [slotNameOf(one), one]),
   );
@@ -281,7 +281,7 @@ function afterStep(
   // A transfer that an earlier version began has no spare, so the target's own volume receives the data. If that was empty and is no
   // home, it is recorded as a `partial` copy.
   const own = copyOn(home, to);
-  const isOurs =
+  const fillsTargetDirectly =
     step === 'prepare' && transfer.spare === undefined && isEmpty && !(own && isHome(own));
-  return isOurs ? staging(after, newCopy(view, to, 'partial')) : after;
+  return fillsTargetDirectly ? staging(after, newCopy(view, to, 'partial')) : after;
 }

@@ -44,14 +44,14 @@ export async function awaitReturn(
   scope: AbortSignal,
 ): Promise<void> {
   const { clock, view } = ports;
-  const until = (ms: number): Promise<void> =>
+  const waitUntilAfterCut = (ms: number): Promise<void> =>
     pause(clock, Math.max(0, cutAt + ms - clock.now()), scope);
   const longestMs = searchMsMax(view.count('node'));
   if (clock.now() >= cutAt + longestMs) return;
-  await until(graceMs);
+  await waitUntilAfterCut(graceMs);
   if (scope.aborted || !(await mayBeSearching(ports, nodeId))) return;
-  await until(switchMsMax(view.count('node')));
-  if (!hadServer()) return until(longestMs);
+  await waitUntilAfterCut(switchMsMax(view.count('node')));
+  if (!hadServer()) return waitUntilAfterCut(longestMs);
   const addr = view.node(nodeId)?.status.addr ?? '';
   // `probeHost` resolves with `daemon` if natswarm still responds at the node's address.
   const mayWait = (): boolean => !scope.aborted && clock.now() < cutAt + longestMs;

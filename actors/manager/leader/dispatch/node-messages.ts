@@ -157,9 +157,9 @@ export class NodeMessages {
 
   /** Records that a node's daemon is stopping. Each notice costs a record, so repeated ones are only acknowledged. */
   #onStop(member: string, reply: BusMessage['reply']): void {
-    const isKnown = this.#ports.replica.store.node(member)?.stoppedAt !== undefined;
+    const isAlreadyRecorded = this.#ports.replica.store.node(member)?.stoppedAt !== undefined;
     const responded = respond(reply, async () =>
-      isKnown ? undefined : this.#records.stops(member),
+      isAlreadyRecorded ? undefined : this.#records.stops(member),
     );
     background(responded, this.#ports.report, 'stop_not_answered');
   }
@@ -191,7 +191,7 @@ function checkedHello(body: unknown): Hello {
 }
 
 /** When a node's last heartbeat was passed on, and the one that waits for its turn. */
-interface Heard {
+interface HeartbeatState {
   readonly at: number;
   readonly pending?: Heartbeat;
   readonly timer?: number;
@@ -201,7 +201,7 @@ interface Heard {
 export class Heartbeats {
   readonly #clock: Clock;
   readonly #handle: (nodeId: string, heartbeat: Heartbeat) => void;
-  readonly #nodes = new Map<string, Heard>();
+  readonly #nodes = new Map<string, HeartbeatState>();
 
   constructor(clock: Clock, handle: (nodeId: string, heartbeat: Heartbeat) => void) {
     this.#clock = clock;

@@ -70,7 +70,7 @@ const lateHeartbeats = 2;
 const noteHeartbeat = { type: 'noteHeartbeat', params: heartbeatOf } as const;
 const noteEngine = { type: 'noteEngine', params: heartbeatOf } as const;
 /** The transitions for a heartbeat, which ends the node's silence. A node that has missed an assignment is prompted for a new session. */
-const heartbeat = [
+const heartbeatTransitions = [
   {
     guard: { type: 'stalledHeartbeat', params: heartbeatOf },
     target: '#node.active',
@@ -85,10 +85,10 @@ const heartbeat = [
   },
 ] as const;
 /** Transitions of a node with a session, silent or not. */
-const inSession = { heartbeat, changed } as const;
+const inSession = { heartbeat: heartbeatTransitions, changed } as const;
 
 /** Returns since when the node may be searching for a server, or undefined if a heartbeat that was sent after the cut has arrived. */
-const cutOf = ({ cutAt, lastHeartbeat, period }: NodeContext): number | undefined =>
+const reconnectingSince = ({ cutAt, lastHeartbeat, period }: NodeContext): number | undefined =>
   lastHeartbeat.at <= cutAt + period.everyMs ? cutAt : undefined;
 
 /** Waits until a node's silence has no other explanation, and then moves to `lost`. */
@@ -259,7 +259,9 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
           throw error;
         }
       }),
-      isGone: fromPromise(({ input, signal }) => ports.isGone(input.nodeId, cutOf(input), signal)),
+      isGone: fromPromise(({ input, signal }) =>
+        ports.isGone(input.nodeId, reconnectingSince(input), signal),
+      ),
       declareSilent: fromPromise(({ input, signal }) => ports.silent(input.nodeId, signal)),
       declareLeft: fromPromise(async ({ input: [nodeId, event] }) => {
         await ports.left(nodeId);
@@ -282,7 +284,7 @@ export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
         feed?.begin();
       },
       // Counts from the first cut since the last heartbeat, so that repeated cuts do not hide a lost node.
-      excuse: assign({ cutAt: ({ context }) => cutOf(context) ?? clock.now() }),
+      excuse: assign({ cutAt: ({ context }) => reconnectingSince(context) ?? clock.now() }),
       beginAgain: assign({ cutAt: () => clock.now() }),
       // An assignment of no session: the agent sees a gap, and sends a hello.
       prompt: ({ context }) => ports.send(context.nodeId, promptFor(term)),

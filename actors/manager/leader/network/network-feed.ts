@@ -97,8 +97,8 @@ class NetworkFeed {
         view: replica.store,
         clock,
         report,
-        send: (nodeIds, news) => {
-          for (const nodeId of nodeIds) this.#send(nodeId, news);
+        send: (nodeIds, update) => {
+          for (const nodeId of nodeIds) this.#send(nodeId, update);
           if (feed?.isOver === true) this.#feeds.delete(networkId);
         },
         isAwaited: (nodeId) => {
@@ -119,9 +119,9 @@ class NetworkFeed {
     return feed;
   }
 
-  #send(nodeId: string, news: TableUpdate): void {
+  #send(nodeId: string, update: TableUpdate): void {
     const { bus, mayServe, term } = this.#ports;
-    if (mayServe()) bus.publish(subjects.node(nodeId, 'network'), { ...term, ...news });
+    if (mayServe()) bus.publish(subjects.node(nodeId, 'network'), { ...term, ...update });
   }
 
   /** Sends a node the rows that it lacks of the requested table. If it names none of its networks, it gets the list of their tables. */

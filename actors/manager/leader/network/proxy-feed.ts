@@ -76,9 +76,9 @@ export class ProxyFeed {
     try {
       while (!scope.aborted) {
         // The update waits while a service that was just written is about to get a backend. Another service may serve its route until then.
-        const isEarly = this.#isStale && isBackendDue(replica.store, committer.now());
-        if (mayServe() && !isEarly) this.#respond();
-        if (!isEarly) await this.#changes.next(scope);
+        const awaitsBackend = this.#isStale && isBackendDue(replica.store, committer.now());
+        if (mayServe() && !awaitsBackend) this.#respond();
+        if (!awaitsBackend) await this.#changes.next(scope);
         await pause(clock, settleMs, scope);
       }
     } finally {

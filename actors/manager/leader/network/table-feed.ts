@@ -13,10 +13,10 @@ import type { View } from '../../../../domain/store/view.ts';
 import { background, type Report } from '../../../../lib/report.ts';
 import { AckRounds, type AckRoundsPorts } from './ack-rounds.ts';
 
-type News<About extends TableUpdate['about']> = Extract<TableUpdate, { readonly about: About }>;
+type Update<About extends TableUpdate['about']> = Extract<TableUpdate, { readonly about: About }>;
 export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'> {
   readonly view: View;
-  readonly send: (nodeIds: Iterable<string>, news: News<'change'>) => void;
+  readonly send: (nodeIds: Iterable<string>, news: Update<'change'>) => void;
   /** Reports whether the node is up, and acknowledged the last state in time. */
   readonly isAwaited: (nodeId: string) => boolean;
   readonly report: Report;
@@ -24,11 +24,11 @@ export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'>
 
 /** Delays that batch changes, ms: the minimum, the interval between messages for each node of the network, and that interval's cap. */
 const gatherMs = 3;
-const gatherMsOfNode = 0.1;
+const gatherMsPerNode = 0.1;
 const gatherMsMax = 500;
 /** Changes about nodes alone can wait longer: a new node has no tasks yet, and a thousand may join at once. */
-const calmMsOfNode = 10;
-const calmMsMax = 5_000;
+const nodeChangeMsPerNode = 10;
+const nodeChangeMsMax = 5_000;
 
 /**
  * Sends the table of one network to its nodes. The table's rows describe the network, its nodes and its tasks. This class holds only
@@ -47,11 +47,11 @@ export class TableFeed {
   #dueAt = Number.POSITIVE_INFINITY;
   #sentAt = Number.NEGATIVE_INFINITY;
   /** The last change sent. Before the first one it is unknown what nodes have. */
-  #sent: News<'change'> | undefined;
+  #sent: Update<'change'> | undefined;
   /** Callers that wait until the next change is applied. */
   #waiting: (() => void)[] = [];
   /** Parts of the current table that were sent already. */
-  readonly #parts = new Map<string, Omit<News<'rows'>, 'networkId' | 'index'>>();
+  readonly #parts = new Map<string, Omit<Update<'rows'>, 'networkId' | 'index'>>();
 
   constructor(networkId: string, ports: TableFeedPorts) {
     this.#networkId = networkId;
@@ -99,7 +99,7 @@ export class TableFeed {
   }
 
   /** Returns the next rows for a node whose buckets of rows have these digests. There are none if its table is up to date. */
-  rowsFor(digests: readonly number[]): News<'rows'> {
+  rowsFor(digests: readonly number[]): Update<'rows'> {
     const differingBuckets = this.#digest.sums.flatMap((sum, i) =>
       sum === (digests[i] ?? 0) ? [] : i,
     );
@@ -118,16 +118,16 @@ export class TableFeed {
   }
 
   /** Returns the rows of as many of the given buckets as fit into one message, but at least one bucket, however large. */
-  #partOf(differingBuckets: readonly number[]): Omit<News<'rows'>, 'networkId' | 'index'> {
+  #partOf(differingBuckets: readonly number[]): Omit<Update<'rows'>, 'networkId' | 'index'> {
     const buckets: number[] = [];
     const rows: TableRow[] = [];
     let bytes = 0;
     for (const bucket of differingBuckets) {
-      const held = [...this.#digest.keysIn(bucket)].flatMap((key) => this.#rowOf(key) ?? []);
-      bytes += packedBytes(held);
+      const bucketRows = [...this.#digest.keysIn(bucket)].flatMap((key) => this.#rowOf(key) ?? []);
+      bytes += packedBytes(bucketRows);
       if (buckets.length > 0 && bytes > limits.assignPartBytesMax) break;
       buckets.push(bucket);
-      rows.push(...held);
+      rows.push(...bucketRows);
     }
     return {
       about: 'rows',
@@ -142,8 +142,8 @@ export class TableFeed {
     const now = clock.now();
     const { size } = this.#nodes;
     const paceMs = isUrgent
-      ? Math.min(gatherMsMax, size * gatherMsOfNode)
-      : Math.min(calmMsMax, size * calmMsOfNode);
+      ? Math.min(gatherMsMax, size * gatherMsPerNode)
+      : Math.min(nodeChangeMsMax, size * nodeChangeMsPerNode);
     const dueAt = Math.max(now + gatherMs, this.#sentAt + paceMs);
     if (this.#timer !== undefined) {
       if (dueAt >= this.#dueAt) return;
@@ -155,10 +155,10 @@ export class TableFeed {
 
   #flush(): void {
     this.#timer = undefined;
-    const before = [...this.#nodes];
+    const previousNodeIds = [...this.#nodes];
     const change = this.#takeChanges();
-    const isNews = change.put.length + change.remove.length > 0;
-    if (isNews || this.#sent === undefined) this.#send(change, isNews, before);
+    const hasChanges = change.put.length + change.remove.length > 0;
+    if (hasChanges || this.#sent === undefined) this.#send(change, hasChanges, previousNodeIds);
     const waiting = this.#waiting;
     this.#waiting = [];
     const settled = this.#rounds.last.then(() => waiting.forEach((resolve) => resolve()));
@@ -166,22 +166,22 @@ export class TableFeed {
   }
 
   /** Sends a change to the network's nodes, including those that have just left it. */
-  #send(change: RowsChange, isNews: boolean, before: readonly string[]): void {
+  #send(change: RowsChange, hasChanges: boolean, previousNodeIds: readonly string[]): void {
     const { view, clock, send, isAwaited } = this.#ports;
     const packed = packRows(change);
-    const isShort = packed.length <= limits.assignPartBytesMax;
+    const fitsInMessage = packed.length <= limits.assignPartBytesMax;
     const since = this.#index;
-    if (isNews) {
+    if (hasChanges) {
       this.#index = view.index;
       this.#parts.clear();
     }
     // A change that is too large is sent empty. The node then finds that its digest differs, and requests the rows that it lacks.
-    const follows = isShort
+    const follows = fitsInMessage
       ? { since, change: packed }
       : { since: this.#index, change: emptyChange };
     this.#sent = { about: 'change', ...this.state, ...follows };
     this.#sentAt = clock.now();
-    send(new Set([...before, ...this.#nodes]), this.#sent);
+    send(new Set([...previousNodeIds, ...this.#nodes]), this.#sent);
     // nodes do not acknowledge the removal of their network
     if (this.isOver) this.#rounds.stop();
     else this.#rounds.begin(this.#index, [...this.#nodes].filter(isAwaited));

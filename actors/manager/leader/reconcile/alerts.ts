@@ -18,7 +18,7 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
   const { view, now, mayServe } = ports;
   const name = 'alerts';
   const tracker = new AlertTracker();
-  let beatAt = 0;
+  let lastHeartbeatAt = 0;
   /** Commits fields of the stored alerting state, unless they are unchanged. */
   const record = async (
     fieldsOf: (present: Alerting) => Partial<Pick<Alerting, 'open' | 'pending' | 'targets'>>,
@@ -46,9 +46,9 @@ export function alertsOf(ports: AlertsPorts): ClusterReconciler {
     );
     const pending = tracker.pending(open, at);
     await record(() => ({ open, pending: pending.length > 0 ? pending : undefined }));
-    const isBeatDue = at >= beatAt + heartbeatMs;
-    if (isBeatDue) beatAt = at;
-    const results = await sendDue(ports, view, alertingOf(view) as Alerting, at, isBeatDue);
+    const isHeartbeatDue = at >= lastHeartbeatAt + heartbeatMs;
+    if (isHeartbeatDue) lastHeartbeatAt = at;
+    const results = await sendDue(ports, view, alertingOf(view) as Alerting, at, isHeartbeatDue);
     await record((present) => ({ targets: withResults(present, results, now()) }));
   };
   return {

@@ -58,7 +58,7 @@ export class Autoscaler implements ClusterReconciler {
   readonly #admission: Admission;
   readonly #reported = new Map<string, Reported>();
   /** The last custom metric that a bus client has sent for each service. */
-  readonly #sent = new Map<string, { readonly load: number; readonly at: number }>();
+  readonly #pushedMetrics = new Map<string, { readonly load: number; readonly at: number }>();
   /** The state of each autoscaled service. */
   readonly #histories = new Map<string, History>();
   readonly #counts: ConnectionCounts;
@@ -79,7 +79,7 @@ export class Autoscaler implements ClusterReconciler {
 
   /** Stores a custom metric that a bus client has pushed for a service. */
   takeLoad({ id, load }: SentLoad): void {
-    if (this.#histories.has(id)) this.#sent.set(id, { load, at: this.#ports.now() });
+    if (this.#histories.has(id)) this.#pushedMetrics.set(id, { load, at: this.#ports.now() });
   }
 
   /** Tracks changed services and forgets deleted objects. Returns true, which triggers a plan, if more services are autoscaled now. */
@@ -101,15 +101,17 @@ export class Autoscaler implements ClusterReconciler {
   readonly plan = async (): Promise<PlanOutcome> => {
     const now = this.#ports.now();
     if (now >= this.#measuredAt + scaleEveryMs) this.#measureAll(now);
-    const held = [...this.#awaitedServices];
+    const serviceIdsToWake = [...this.#awaitedServices];
     this.#awaitedServices.clear();
     const outcome = await commitPlan(this.#ports, { part: this.name }, (view) => ({
       changes: [
-        ...held.flatMap((id) => planWake(view, id, now)),
+        ...serviceIdsToWake.flatMap((id) => planWake(view, id, now)),
         ...[...this.#histories].flatMap(([id, { demands, errors, usedAt }]) => {
-          const asleep = planSleep(view, id, usedAt, now);
+          const scaleToZeroChanges = planSleep(view, id, usedAt, now);
           return [
-            ...(asleep.length > 0 ? asleep : planScale(view, id, demands, now)),
+            ...(scaleToZeroChanges.length > 0
+              ? scaleToZeroChanges
+              : planScale(view, id, demands, now)),
             ...planLoadError(view, id, errors),
           ];
         }),
@@ -127,7 +129,7 @@ export class Autoscaler implements ClusterReconciler {
 
   #forget(id: string): void {
     this.#histories.delete(id);
-    this.#sent.delete(id);
+    this.#pushedMetrics.delete(id);
     this.#counts.forgetService(id);
   }
 
@@ -159,23 +161,27 @@ export class Autoscaler implements ClusterReconciler {
     const running = [...this.#ports.view.tasksOfService(id)].filter(
       ({ status }) => status.state === 'running',
     );
-    const sent = takesPushedMetric(spec.Labels) ? sentUsage(this.#sent.get(id), now) : undefined;
+    const pushedUsage = takesPushedMetric(spec.Labels)
+      ? sentUsage(this.#pushedMetrics.get(id), now)
+      : undefined;
     const usages = running.map((task) => {
       const reported = this.#reported.get(task.id);
       const isValid = reported !== undefined && reported.at > now - reportValidMs;
-      return isValid ? { ...reported, ...sent } : sent;
+      return isValid ? { ...reported, ...pushedUsage } : pushedUsage;
     });
     const next = demandOf(rule, usages, now, connections);
     const { silent } = connections ?? {};
     const error =
       usages.find((usage) => usage?.loadError !== undefined)?.loadError ??
       (silent && `node ${silent} does not report connections`);
-    const isKnown = connections !== undefined || usages.some((usage) => usage?.load !== undefined);
-    const failed = error === undefined ? errors : [...(errors ?? []), error].slice(-loadErrorsMin);
+    const hasMetric =
+      connections !== undefined || usages.some((usage) => usage?.load !== undefined);
+    const recentErrors =
+      error === undefined ? errors : [...(errors ?? []), error].slice(-loadErrorsMin);
     return {
       ...history,
       demands: next === undefined ? demands : withDemand(demands, next),
-      errors: isKnown && error === undefined ? [] : failed,
+      errors: hasMetric && error === undefined ? [] : recentErrors,
       // The service is not idle while a node's count is missing, no task runs yet, or requests may be waiting in the HTTPS proxy.
       usedAt:
         silent !== undefined || running.length === 0 || isAwaited(this.#ports.view, service)
@@ -192,15 +198,15 @@ export class Autoscaler implements ClusterReconciler {
     if (report === undefined) return;
     for (const { id, ...used } of report.tasks)
       if (view.task(id)?.nodeId === nodeId) this.#reported.set(id, { ...used, at: now() });
-    const held = this.#counts.receive(nodeId, report, now()).filter((id) => {
+    const serviceIdsToWake = this.#counts.receive(nodeId, report, now()).filter((id) => {
       const service = view.service(id);
       return service !== undefined && isAsleep(service.spec);
     });
-    for (const id of held) {
+    for (const id of serviceIdsToWake) {
       this.#awaitedServices.add(id);
       const history = this.#histories.get(id);
       if (history !== undefined) this.#histories.set(id, { ...history, usedAt: now() });
     }
-    if (held.length > 0) wake(this.name);
+    if (serviceIdsToWake.length > 0) wake(this.name);
   }
 }

@@ -105,9 +105,9 @@ export class CaReconciler implements ClusterReconciler {
             change.before?.status.state !== change.after?.status.state)),
     );
     if (!relevant) return false;
-    const now = membershipOf(this.#ports.view);
-    if (!sameJson(now, this.#notified)) {
-      this.#notified = now;
+    const currentMembership = membershipOf(this.#ports.view);
+    if (!sameJson(currentMembership, this.#notified)) {
+      this.#notified = currentMembership;
       this.#renewalRequestedAt.clear();
       for (const { id, status } of this.#ports.view.list('node'))
         if (status.state === 'ready') this.notify(id, false);

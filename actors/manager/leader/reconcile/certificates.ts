@@ -65,14 +65,14 @@ export class Certificates implements ClusterReconciler {
       report('plan_failed', { part: this.name, error }, 'warn');
       throw error;
     });
-    const fresh = view.get('proxy', proxyId)?.account ?? issuer.newAccount();
+    const accountToUse = view.get('proxy', proxyId)?.account ?? issuer.newAccount();
     const { result } = await propose((state, { now }) => {
       const { spec, account } = state.get('proxy', proxyId) as ProxySettings;
       const { changes, ...plan } = planCertificates(state, this.#running, now);
-      const register = patchOf('proxy', proxyId, { account: fresh });
+      const storeAccount = patchOf('proxy', proxyId, { account: accountToUse });
       return {
-        changes: account ? changes : [register, ...changes],
-        result: { ...plan, acme: { ...spec, ...(account ?? fresh) } },
+        changes: account ? changes : [storeAccount, ...changes],
+        result: { ...plan, acme: { ...spec, ...(account ?? accountToUse) } },
       };
     });
     if (view.get('proxy', proxyId)?.registration?.state === 'pending' && !this.#isRegistering)
@@ -103,9 +103,9 @@ export class Certificates implements ClusterReconciler {
   async #publish(order: Order, token: string): Promise<void> {
     const { propose, view, clock } = this.#ports;
     await propose((state) => ({ changes: challengeBegun(state, order, token), result: undefined }));
-    const isKnown = (): boolean => areLoaded(view, [order.host]);
+    const isTokenLoaded = (): boolean => areLoaded(view, [order.host]);
     const neverAborted = new AbortController().signal;
-    for (const end = clock.now() + tokenMs.limit; !isKnown() && clock.now() < end;)
+    for (const end = clock.now() + tokenMs.limit; !isTokenLoaded() && clock.now() < end;)
       await pause(clock, tokenMs.poll, neverAborted);
   }
 

@@ -28,17 +28,19 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
   const { bus, view, now } = ports;
   const name = 'host-paths';
   /** IDs of the services that may have such bind mounts. */
-  const ids = new Set([...view.list('service')].filter(mayHaveHostPaths).map(({ id }) => id));
+  const serviceIds = new Set(
+    [...view.list('service')].filter(mayHaveHostPaths).map(({ id }) => id),
+  );
   /** The nodes' latest reports, by task ID. */
   let reports = new Map<string, Report>();
 
   const servicesIn = (state: View): readonly Service[] =>
-    [...ids].flatMap((id) => state.service(id) ?? []);
+    [...serviceIds].flatMap((id) => state.service(id) ?? []);
   const storageOf = ({ id }: Task, path: string): PathStorage =>
     reports.get(id)?.storages.get(path) ?? 'unknown';
   const needsQuery = ({ task, paths }: PathUse): boolean =>
     isNodeUp(view, task.nodeId) && paths.some((path) => storageOf(task, path) === 'unknown');
-  const isIdle = (): boolean => ids.size + view.count('hostPaths') === 0;
+  const isIdle = (): boolean => serviceIds.size + view.count('hostPaths') === 0;
   const dueAt = ({ task }: PathUse): number => (reports.get(task.id)?.at ?? -Infinity) + retryMs;
 
   async function query({ task, paths }: PathUse): Promise<void> {
@@ -53,12 +55,12 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
   function isRelevant(change: Applied): boolean {
     const { kind, id, before, after } = change;
     if (kind === 'task')
-      return ids.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
+      return serviceIds.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
     if (kind === 'node') return !isIdle() && nodeMattersToPlans(change);
     if (kind !== 'service') return false;
-    const wasListed = ids.delete(id);
-    if (after && mayHaveHostPaths(after)) ids.add(id);
-    return (wasListed || ids.has(id)) && before?.spec !== after?.spec;
+    const wasListed = serviceIds.delete(id);
+    if (after && mayHaveHostPaths(after)) serviceIds.add(id);
+    return (wasListed || serviceIds.has(id)) && before?.spec !== after?.spec;
   }
 
   return {
@@ -75,8 +77,10 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
       const outcome = await commitPlan(ports, { part: name }, (state) => ({
         changes: planHostPaths(state, servicesIn(state), storageOf),
       }));
-      const open = uses.filter(needsQuery);
-      return open.length > 0 ? { ...outcome, wakeAt: Math.min(...open.map(dueAt)) } : outcome;
+      const unresolvedUses = uses.filter(needsQuery);
+      return unresolvedUses.length > 0
+        ? { ...outcome, wakeAt: Math.min(...unresolvedUses.map(dueAt)) }
+        : outcome;
     },
   };
 }

@@ -12,7 +12,7 @@ import { type ClusterReconciler, commitPlan, type ReconcilerPorts } from './reco
 export class Leases implements ClusterReconciler {
   readonly name = 'client-leases';
   readonly #ports: ReconcilerPorts & { readonly clock: Pick<Clock, 'now'> };
-  readonly #heardAt = new Map<string, number>();
+  readonly #renewedAt = new Map<string, number>();
 
   constructor(ports: ReconcilerPorts & { readonly clock: Pick<Clock, 'now'> }) {
     this.#ports = ports;
@@ -28,7 +28,7 @@ export class Leases implements ClusterReconciler {
     const { view, clock } = this.#ports;
     const lease = view.get('lease', id);
     if (holder === undefined || lease?.holder?.id !== holder) return undefined;
-    this.#heardAt.set(id, clock.now());
+    this.#renewedAt.set(id, clock.now());
     return lease;
   }
 
@@ -36,7 +36,7 @@ export class Leases implements ClusterReconciler {
     let isDue = false;
     for (const { kind, id, before, after } of applied) {
       const hasNewHolder = kind === 'lease' && before?.holder !== after?.holder;
-      if (hasNewHolder) this.#heardAt.delete(id);
+      if (hasNewHolder) this.#renewedAt.delete(id);
       isDue ||= hasNewHolder || ((kind === 'client' || kind === 'service') && after === undefined);
     }
     return isDue;
@@ -52,7 +52,7 @@ export class Leases implements ClusterReconciler {
     const { view, clock } = this.#ports;
     // The plan may see a new holder that is not committed yet, while `#renewedAt` still has the former holder's time.
     if (view.get('lease', id)?.holder?.since !== holder?.since) return 0;
-    if (!this.#heardAt.has(id)) this.#heardAt.set(id, clock.now());
-    return clock.now() - (this.#heardAt.get(id) as number);
+    if (!this.#renewedAt.has(id)) this.#renewedAt.set(id, clock.now());
+    return clock.now() - (this.#renewedAt.get(id) as number);
   }
 }

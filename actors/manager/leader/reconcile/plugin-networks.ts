@@ -31,13 +31,13 @@ export class PluginNetworks implements ClusterReconciler {
 
   readonly observe = (applied: readonly Applied[]): boolean => {
     // A network has `plugin.options` once its plugin has allocated it.
-    let isNews = false;
+    let hasPluginNetworkChanged = false;
     for (const { kind, before, after } of applied) {
       if (kind !== 'network') continue;
-      isNews ||= after?.plugin !== undefined;
+      hasPluginNetworkChanged ||= after?.plugin !== undefined;
       if (after === undefined && before?.plugin?.options !== undefined) this.#free(before);
     }
-    return isNews;
+    return hasPluginNetworkChanged;
   };
 
   readonly plan = async (): Promise<PlanOutcome> => {

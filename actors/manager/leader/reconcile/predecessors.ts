@@ -22,7 +22,7 @@ export function predecessorsOf({
   const due = new Map(Array.from(view.list('node'), ({ id }) => [id, atOnce]));
   const turns = new Queue(limits.imageNodesQueriedMax);
 
-  async function clear(nodeId: string): Promise<void> {
+  async function stopPredecessors(nodeId: string): Promise<void> {
     const { services } = await requestStorage(bus, nodeId, { ask: 'predecessors' });
     const stops = stopsAmong(view, services);
     if (stops.length > 0)
@@ -32,7 +32,7 @@ export function predecessorsOf({
   async function attempt(nodeId: string): Promise<void> {
     const failures = (due.get(nodeId)?.failures ?? 0) + 1;
     due.delete(nodeId);
-    await clear(nodeId).catch((error: unknown) => {
+    await stopPredecessors(nodeId).catch((error: unknown) => {
       // A node with an earlier natswarm version does not know the request, so a retry would not help.
       const isEarlierVersion = error instanceof Fault && error.code === 'InvalidArgument';
       if (!isEarlierVersion) due.set(nodeId, { at: now() + backoffMs(retry, failures), failures });

@@ -136,11 +136,11 @@ export class RecoveryState implements ClusterReconciler {
     store: RecoveryStore,
   ): Promise<StateRun['images']> {
     const needs = imageNeeds(this.#ports.view);
-    const before = recovery.images?.saved ?? [];
+    const savedLastRun = recovery.images?.saved ?? [];
     return store
       .savedImageTags(access, this.#ports.scope)
-      .then((tags) => new RecoveryImages(this.#ports, access).save(needs, tags, before))
-      .catch((error: unknown) => ({ ...failure(error), saved: before }));
+      .then((tags) => new RecoveryImages(this.#ports, access).save(needs, tags, savedLastRun))
+      .catch((error: unknown) => ({ ...failure(error), saved: savedLastRun }));
   }
 
   async #testImages(recovery: Recovery, store: RecoveryStore): Promise<PlanOutcome> {

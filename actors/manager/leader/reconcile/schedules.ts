@@ -60,28 +60,36 @@ function planSchedule(
 }
 
 /** Stores the time of a job's next run if it has none. After the clock was set back, an earlier time replaces the stored one. */
-function planRun({ id, spec, nextRunAt: known }: Service, now: number, isSetBack: boolean): Plan {
+function planRun(
+  { id, spec, nextRunAt: storedRunAt }: Service,
+  now: number,
+  isSetBack: boolean,
+): Plan {
   const schedule = scheduleOf(spec);
-  const nextRunAt = known === undefined || isSetBack ? schedule && nextRun(schedule, now) : known;
+  const nextRunAt =
+    storedRunAt === undefined || isSetBack ? schedule && nextRun(schedule, now) : storedRunAt;
   if (nextRunAt === undefined) return { changes: [], reasons: [{ kind: 'schedule-finished' }] };
-  if (known !== undefined && known <= nextRunAt)
-    return { changes: [], ...(known > now && { wakeAt: known }) };
+  if (storedRunAt !== undefined && storedRunAt <= nextRunAt)
+    return { changes: [], ...(storedRunAt > now && { wakeAt: storedRunAt }) };
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }] };
 }
 
 /** Stores the current or next update window once the stored one has ended. After the clock was set back, an earlier one replaces it. */
 function planWindow(
-  { id, spec, updateWindow: known }: Service,
+  { id, spec, updateWindow: storedWindow }: Service,
   now: number,
   isSetBack: boolean,
 ): Plan {
-  const valid = known !== undefined && now < known.until ? known : undefined;
+  const unexpiredWindow =
+    storedWindow !== undefined && now < storedWindow.until ? storedWindow : undefined;
   const windows = updateWindowsOf(spec.Labels);
   const updateWindow =
-    valid === undefined || isSetBack ? windows && windowAt(windows, now, nextRun) : valid;
+    unexpiredWindow === undefined || isSetBack
+      ? windows && windowAt(windows, now, nextRun)
+      : unexpiredWindow;
   if (updateWindow === undefined)
     return { changes: [], reasons: [{ kind: 'update-window-missing' }] };
-  if (valid !== undefined && valid.from <= updateWindow.from)
-    return { changes: [], wakeAt: valid.until };
+  if (unexpiredWindow !== undefined && unexpiredWindow.from <= updateWindow.from)
+    return { changes: [], wakeAt: unexpiredWindow.until };
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { updateWindow } }] };
 }

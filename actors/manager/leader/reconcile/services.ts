@@ -22,7 +22,7 @@ export const services: ObjectReconciler = {
     // tasks of deleted services may be left
     for (const { serviceId } of view.list('task')) yield serviceId;
   },
- /** Yields the IDs of the services that must be planned again after these changes. */
+  /** Yields the IDs of the services that must be planned again after these changes. */
   *keys(applied, view) {
     for (const change of applied)
       if (change.kind === 'service') yield change.id;

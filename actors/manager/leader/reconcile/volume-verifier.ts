@@ -136,8 +136,8 @@ export class VolumeVerifier implements ClusterReconciler {
   ): Promise<ChosenSnapshots> {
     const { view } = this.#ports;
     const volumes = volumesToVerify(view, home, labels);
-    const isNamed = home.verification?.request?.nodeId !== undefined;
-    const advice = isNamed ? '' : constraintAdvice(verifierConstraints(view, home, labels));
+    const isNodeRequested = home.verification?.request?.nodeId !== undefined;
+    const advice = isNodeRequested ? '' : constraintAdvice(verifierConstraints(view, home, labels));
     let reason = `no active node can take the copy${advice}`;
     for (const nodeId of nodes)
       try {

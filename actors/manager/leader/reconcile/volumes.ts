@@ -130,8 +130,9 @@ export class VolumeReconciler implements ClusterReconciler {
     // The step may have become obsolete while it waited in the queue.
     if (!mayServe() || volume === undefined || !isDue(volume, step)) return;
     const scope = timeoutOn(clock, limits.volumeStepMs);
-    const late = (): Error => new Error(`no response within ${limits.volumeStepMs / 1_000} s`);
-    const result = await within(scope, this.#execute(volume, step, scope), late);
+    const timeoutError = (): Error =>
+      new Error(`no response within ${limits.volumeStepMs / 1_000} s`);
+    const result = await within(scope, this.#execute(volume, step, scope), timeoutError);
     await propose((state) => ({ changes: stepDone(state, id, step, result), result: {} }));
   }
 

@@ -50,10 +50,10 @@ export async function handleStart(
   // `ending` in the response tells the sender that this manager's own disk is the rolled-back one, and that it is stopping its server.
   const ending = ownRollbackReason !== undefined && !hasHadQuorum();
   if (ending) onOlder(ownRollbackReason, Math.max(managers, announcement.managers));
-  const before = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
+  const baseResponse = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
   // A `fresh` disk has no earlier start, so it cannot be rolled back.
   const older = announcement.fresh ? undefined : rollbackEvidence(announcement, seen);
-  if (older !== undefined) return { ...before, older };
+  if (older !== undefined) return { ...baseResponse, older };
   const last = announcement.starts.at(-1);
   if (last !== undefined)
     await note({ ...last, kept: announcement.kept ?? 0, generation: announcement.generation });
@@ -61,9 +61,9 @@ export async function handleStart(
     ending || announcement.fresh || announcement.kept === undefined
       ? 'unknown'
       : await isOnLog(announcement.kept, announcement.hash);
-  if (check === 'unknown') return before;
+  if (check === 'unknown') return baseResponse;
   // `log` is true if the sender's journal agrees with the log, and otherwise describes the conflict.
-  return { ...before, log: check === 'agrees' ? true : check.contradiction };
+  return { ...baseResponse, log: check === 'agrees' ? true : check.contradiction };
 }
 
 export interface StartQueryPorts<T> {
@@ -100,29 +100,29 @@ export async function queryOthers<T>(
 ): Promise<StartVerdict> {
   const { others, clock, renumber, isFresh, isEmpty } = ports;
   const deadline = clock.now() + timesMs.whole;
-  const ending = new Set<T>();
+  const stoppingManagers = new Set<T>();
   let isNumbered = !isFresh;
   const peers = others();
   for (;;) {
     const responses = await queryAll(ports, peers, scope);
     scope.throwIfAborted();
     for (const [other, response] of responses)
-      if (response.ending === true) ending.add(other);
-      else ending.delete(other);
+      if (response.ending === true) stoppingManagers.add(other);
+      else stoppingManagers.delete(other);
     const verdict = verdictOf([...responses.values()]);
     if (verdict.kind !== 'go') return verdict;
     // A fresh disk counts its starts anew. If the others have seen starts of an earlier disk, it continues above those and asks again.
-    const above = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
+    const highestSeenStart = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
     if (!isNumbered && responses.size > 0) {
       isNumbered = true;
-      if (above > 0) {
-        await renumber(above);
+      if (highestSeenStart > 0) {
+        await renumber(highestSeenStart);
         continue;
       }
     }
     // Ask again while a rolled-back manager is still stopping its server, or while this one has no state and nobody has responded.
-    const isWaitedFor = ending.size > 0 || (isEmpty && responses.size === 0);
-    if (!isWaitedFor || clock.now() >= deadline) return verdict;
+    const mustAskAgain = stoppingManagers.size > 0 || (isEmpty && responses.size === 0);
+    if (!mustAskAgain || clock.now() >= deadline) return verdict;
     await pause(clock, timesMs.again, scope);
   }
 }
@@ -164,7 +164,7 @@ async function queryAll<T>(
 const recheckMs = 3_000;
 
 /** The parts of this node's manager that the start check uses. */
-type Starting = Pick<OwnManager, 'membership' | 'manager' | 'starts' | 'seen' | 'restart'> & {
+type StartCheckDeps = Pick<OwnManager, 'membership' | 'manager' | 'starts' | 'seen' | 'restart'> & {
   readonly ports: Pick<ManagerPorts, 'client' | 'clock'> & {
     readonly files: Pick<ManagerFiles, 'managers' | 'peers' | 'journal' | 'archive'>;
   };
@@ -174,13 +174,13 @@ type DiskReport = Omit<StartCheckRequest, 'starts' | 'seen'>;
 
 /** Before a manager's server starts, the other managers report whether they have seen a newer state of its disk. */
 export class StartCheck {
-  readonly #own: Starting;
+  readonly #own: StartCheckDeps;
   readonly #follower: Pick<LogFollower, 'leave'>;
   readonly #report: Report;
   /** The journal's last record before the manager was opened, or undefined if that is unknown. */
-  #kept: number | undefined;
+  #journalEnd: number | undefined;
 
-  constructor(own: Starting, follower: Pick<LogFollower, 'leave'>, report: Report) {
+  constructor(own: StartCheckDeps, follower: Pick<LogFollower, 'leave'>, report: Report) {
     this.#own = own;
     this.#follower = follower;
     this.#report = report;
@@ -199,7 +199,7 @@ export class StartCheck {
     const start = starts.starts.at(-1);
     this.#report('server_start', { start: start?.number, id: start?.id });
     const announcement = await this.#describeDisk(generation, begun.fresh);
-    this.#kept = announcement.kept;
+    this.#journalEnd = announcement.kept;
     for (; ; await pause(ports.clock, recheckMs, scope)) {
       scope.throwIfAborted();
       const verdict = await this.#query(announcement, scope);
@@ -268,11 +268,11 @@ export class StartCheck {
     const own = this.#own;
     const { starts, seen } = own;
     const { files } = own.ports;
-    const known = Math.max(managers, files.peers().length);
+    const managerCount = Math.max(managers, files.peers().length);
     // after a crash in what follows, the next start continues from here
-    await starts.setHold({ kind: 'older', why, managers: known });
+    await starts.setHold({ kind: 'older', why, managers: managerCount });
     const { founding: _, ...place } = own.membership;
-    const dir = files.archive(place.generation, known > 2);
+    const dir = files.archive(place.generation, managerCount > 2);
     await seen.forget();
     await starts.markArchived({ why, dir });
     this.#report('rolled_back_disk_set_aside', { why, dir, todo: resyncMessage }, 'warn');
@@ -325,7 +325,7 @@ export class StartCheck {
     const { joining, generation } = this.#own.membership;
     if (joining === true) return { generation, starts: [] };
     const { starts } = this.#own.starts;
-    const kept = manager?.view().index ?? this.#kept;
+    const kept = manager?.view().index ?? this.#journalEnd;
     return kept === undefined ? { generation, starts } : { generation, starts, kept };
   }
 

@@ -96,7 +96,7 @@ export class CertificateIssuer {
       addr: body.addr === '' ? peer.replace(/^::ffff:|%.*$/g, '') : body.addr,
     });
     const { role } = result as Pick<Issued, 'role'>;
-    return granted(manager, { nodeId, clusterId: cluster.id, role, certificate });
+    return withRootsAndManagers(manager, { nodeId, clusterId: cluster.id, role, certificate });
   }
 
   async renew(request: string, certificate: Uint8Array): Promise<Issued> {
@@ -107,7 +107,7 @@ export class CertificateIssuer {
     const node = manager.view().node(holder.nodeId);
     if (node === undefined || holder.role === 'client')
       throw new Fault('PermissionDenied', `node ${holder.nodeId} is not in the cluster`);
-    return this.#renewed(manager, cluster, node, request, (requested) =>
+    return this.#signRenewal(manager, cluster, node, request, (requested) =>
       manager.command('node.pin', { nodeId: node.id, ...keysOf(requested, holder) }),
     );
   }
@@ -124,7 +124,7 @@ export class CertificateIssuer {
     const keys = node === undefined ? [] : issuedKeys(node).map(({ key }) => key);
     const held = tools.provedBy(claim, proof, keys);
     if (node === undefined || held === undefined) throw unknownKey();
-    return this.#renewed(manager, cluster, node, body.request, (requested) =>
+    return this.#signRenewal(manager, cluster, node, body.request, (requested) =>
       manager.command('node.rejoin', { nodeId, token, ...keysOf(requested, held) }),
     );
   }
@@ -134,18 +134,18 @@ export class CertificateIssuer {
    * @param commitKey commits the requested key before its certificate is returned. The node can rejoin with that key, and other
    * managers' servers must know a manager's key before it is used.
    */
-  async #renewed(
+  async #signRenewal(
     manager: Manager,
     cluster: Cluster,
     { id: nodeId, role }: Node,
-    text: string,
-    note: (requested: NodeKey) => Promise<unknown>,
+    requestPem: string,
+    commitKey: (requested: NodeKey) => Promise<unknown>,
   ): Promise<Issued> {
     const { tools } = this.#options;
-    const request = tools.request(text);
-    await note(request);
+    const request = tools.request(requestPem);
+    await commitKey(request);
     const certificate = await tools.sign(cluster, nodeId, role, request);
-    return granted(manager, { nodeId, clusterId: cluster.id, role, certificate });
+    return withRootsAndManagers(manager, { nodeId, clusterId: cluster.id, role, certificate });
   }
 
   /** Resolves at the same moment for all joins that arrive within `gatherMs`, so that their commands are committed in one record. */
@@ -166,7 +166,10 @@ async function clusterOf(manager: Manager): Promise<Cluster> {
 }
 
 /** Completes the response to a node with the trusted root certificates and the managers' addresses. */
-function granted(manager: Manager, issued: Omit<Issued, 'roots' | 'managers'>): Issued {
+function withRootsAndManagers(
+  manager: Manager,
+  issued: Omit<Issued, 'roots' | 'managers'>,
+): Issued {
   const { roots, managers } = membershipOf(manager.view()) ?? { roots: '', managers: [] };
   return { ...issued, roots, managers };
 }

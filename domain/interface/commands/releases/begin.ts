@@ -94,7 +94,9 @@ export function beginRelease(
   const warnings = [...new Set(draft.warnings)];
   const resultOf = ({ id, number }: Release): object => ({ id, number, steps, warnings });
   // The draft's changes to the release history. They are stored even if its changes to the stack are not applied.
-  const recorded = draft.changes.filter(({ kind, op }) => kind === 'release' && op !== 'delete');
+  const historyChanges = draft.changes.filter(
+    ({ kind, op }) => kind === 'release' && op !== 'delete',
+  );
   const unfinished = unfinishedOf(view, given.id);
   if (unfinished) draft.apply(endRelease(unfinished, 'replaced', ctx.now));
 
@@ -117,13 +119,13 @@ export function beginRelease(
   if (errors.length > 0) {
     // The failure is recorded, so that the rollback of `deploy || rollback` changes nothing.
     const refused = new Draft(view, ctx);
-    refused.apply(...recorded);
-    const failed = add(refused, given, unappliedFields(own));
+    refused.apply(...historyChanges);
+    const failed = addAndPassQueue(refused, given, unappliedFields(own));
     refused.apply(...failUnapplied(failed, failureOf('could not get the image', errors), ctx.now));
     return { changes: refused.changes, result: resultOf(failed) };
   }
 
-  const release = add(draft, given, fields);
+  const release = addAndPassQueue(draft, given, fields);
   // For each changed image, the nodes that should fetch it before the stack changes.
   const likelyNodes = (needsImages ? imagesToFetch(view, given.id, own, ctx.now) : []).filter(
     ({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId),
@@ -133,9 +135,9 @@ export function beginRelease(
 
   // Images are fetched first, so the draft was only a dry run. The history and the request are stored, to decide it again later.
   const waiting = new Draft(view, ctx);
-  waiting.apply(...recorded);
+  waiting.apply(...historyChanges);
   const isFirst = !own.content.services.some(({ id }) => view.service(id));
-  const unapplied = add(waiting, given, {
+  const unapplied = addAndPassQueue(waiting, given, {
     ...unappliedFields(own),
     likelyNodes,
     fetch: { until: deadline, progress: [], ...(isFirst && { isFirst }) },
@@ -149,7 +151,7 @@ export function beginRelease(
 }
 
 /** Adds a release in place of one that is still fetching, and passes the queue on to it. */
-function add(draft: Draft, given: Submitter, own: OwnFields): Release {
+function addAndPassQueue(draft: Draft, given: Submitter, own: OwnFields): Release {
   const { now, sender } = draft.ctx;
   const fetching = fetchingOf(draft.view, given.id);
   if (fetching) draft.apply(endRelease(fetching, 'replaced', now));

@@ -111,21 +111,29 @@ export class Deploy {
     };
     run([
       ...networks.map((spec) => ({ name: nameIn(spec), run: () => this.#network(spec) })),
-      ...secrets.map((spec) => ({ name: nameIn(spec), run: () => this.#file('secret', spec) })),
-      ...configs.map((spec) => ({ name: nameIn(spec), run: () => this.#file('config', spec) })),
+      ...secrets.map((spec) => ({
+        name: nameIn(spec),
+        run: () => this.#secretOrConfig('secret', spec),
+      })),
+      ...configs.map((spec) => ({
+        name: nameIn(spec),
+        run: () => this.#secretOrConfig('config', spec),
+      })),
     ]);
     for (const service of servicesOf(draft.view, id))
       if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
         this.#prune(service, given.rollbackOnFailure === true);
     // A service's label may name a job that runs before its update. The sort puts those jobs first.
-    const jobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
+    const precedingJobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
     const steps = services
       .filter(({ spec }) => !this.#interim.keepsService(nameIn(spec)))
       .map((one) => ({
         name: nameIn(one.spec),
         run: () => withRouteAdvice(() => this.#service(one)),
       }))
-      .sort((a, b) => Number(jobs.includes(b.name)) - Number(jobs.includes(a.name)));
+      .sort(
+        (a, b) => Number(precedingJobs.includes(b.name)) - Number(precedingJobs.includes(a.name)),
+      );
     run(steps);
     checkRoutes(
       draft.view,
@@ -146,7 +154,7 @@ export class Deploy {
   }
 
   /** Creates a secret or config, or gives it new content and labels. */
-  #file(kind: DependencyKind, given: object): void {
+  #secretOrConfig(kind: DependencyKind, given: object): void {
     const [draft, body] = [this.#draft, this.#body(given)];
     const spec = dependencySpecFrom(kind, body.spec, body.apiVersion);
     const { Name, Data } = spec;
@@ -205,9 +213,12 @@ export class Deploy {
       });
     else draft.run(serviceCreate, { ...body, byRelease: true });
     // the same spec still runs a job again, and resumes a paused update
-    const essence = (one?: Service): unknown =>
+    const updateFingerprint = (one?: Service): unknown =>
       one && [one.spec, isJob(one) ? jobRunOf(one) : isPaused(one)];
-    const isSame = sameData(essence(present), essence(draft.view.serviceByName(name)));
+    const isSame = sameData(
+      updateFingerprint(present),
+      updateFingerprint(draft.view.serviceByName(name)),
+    );
     const step = `${isSame ? 'Unchanged' : 'Updating'} service ${name} (id: ${present?.id})`;
     this.steps.push(present ? step : `Creating service ${name}`);
   }

@@ -66,11 +66,13 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
 function watchUndo(view: View, release: Release, ctx: Context): readonly Change[] {
   const { id, undone, work, deadline = 0 } = release;
   // An excused service is one that the release did not change, so there is nothing to restore.
-  const open = inStates(serviceStandings(view, release, ctx.now), 'waiting', 'failed').filter(
-    ({ name }) => !isExcused(view, release, name, ctx.now),
-  );
+  const unconverged = inStates(
+    serviceStandings(view, release, ctx.now),
+    'waiting',
+    'failed',
+  ).filter(({ name }) => !isExcused(view, release, name, ctx.now));
   // a service that did not run before either may never run, so it is awaited only while its rollback goes well
-  const awaited = open.filter(
+  const awaited = unconverged.filter(
     ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name, ctx.now),
   );
   // one failed service does not end the rollback while others are still on their way
@@ -89,7 +91,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
   const steps = [...(undone?.steps ?? []), ...removal.steps];
   const errors = [
     ...(undone?.errors ?? []),
-    ...open.map(({ name, text }) => `${name}: ${text.slice(0, limits.clientEventTextMax)}`),
+    ...unconverged.map(({ name, text }) => `${name}: ${text.slice(0, limits.clientEventTextMax)}`),
     ...removal.errors,
   ];
   const noted = patchOf('release', id, { undone: { steps, errors } });
@@ -114,15 +116,15 @@ function usedByJobs(view: View): ReadonlySet<string> {
 function removeCreated(draft: Draft, created: ReleaseWork['created']) {
   const steps: string[] = [];
   const used = usedByJobs(draft.view);
-  const removals = created.flatMap(({ kind, id: own }) => {
-    const name = draft.view.get(kind, own)?.spec.Name;
+  const removals = created.flatMap(({ kind, id: createdId }) => {
+    const name = draft.view.get(kind, createdId)?.spec.Name;
     if (name === undefined) return [];
-    if (used.has(own)) {
+    if (used.has(createdId)) {
       steps.push(`${name}: kept, because jobs use it`);
       return [];
     }
     const run = (): void => {
-      if (kind === 'network') draft.run(networkRemove, { id: own });
+      if (kind === 'network') draft.run(networkRemove, { id: createdId });
       else draft.run(removeCommandFor(kind), { id: newestOf(draft.view, kind, name)?.id });
       steps.push(`${name}: removed`);
     };

@@ -42,9 +42,10 @@ export function addRelease(draft: Draft, stack: string, own: OwnFields): Release
 /** Begins the stack's history with a release that records what currently runs. */
 export function recordFirst(draft: Draft, stack: string, content: StackContent): void {
   const release = addRelease(draft, stack, { content, outcome: 'recorded' });
-  const open = brokenServices(draft.view, stack, draft.ctx.now);
-  const failure = failureOf('did not run before the first release', open);
-  if (open.length > 0) draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
+  const notRunning = brokenServices(draft.view, stack, draft.ctx.now);
+  const failure = failureOf('did not run before the first release', notRunning);
+  if (notRunning.length > 0)
+    draft.apply(patchOf('release', release.id, { outcome: 'failed', failure }));
 }
 
 /** How long the state that a failed release has left must run before it counts as a version of its own, ms. */
@@ -59,14 +60,14 @@ function isLeftover(view: View, release: Release, content: StackContent): boolea
   const earlier = historyOf(view, stack).findLast(isGood)?.content;
   const good = earlier ?? release.content;
   // Returns how one service differs between two contents of the stack, or undefined if it does not.
-  const between = (from: StackContent, to: StackContent, name: string) =>
+  const serviceDifference = (from: StackContent, to: StackContent, name: string) =>
     driftedIn(from, to).find((one) => one.name === name);
   return (failure?.services ?? []).some(({ name }) => {
-    const byRelease = between(good, release.content, name);
+    const byRelease = serviceDifference(good, release.content, name);
     if (earlier && !byRelease) return false;
-    const fromGood = between(good, content, name);
+    const fromGood = serviceDifference(good, content, name);
     const hasOldImage = byRelease?.hasOtherImage && !fromGood?.hasOtherImage;
-    return !between(release.content, content, name) || !fromGood || hasOldImage;
+    return !serviceDifference(release.content, content, name) || !fromGood || hasOldImage;
   });
 }
 
@@ -88,14 +89,16 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   // `loop` names a service that entered a restart loop after the release had succeeded. It is updated only if the release still runs.
   const loop = isSame ? loopMarkOf(view, current, ctx.now, true) : current.loop;
   if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
-  const isWell =
+  const presentRunsWell =
     (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release &&
     !mayStillLoop(view, current, present, ctx.now);
-  if (isWell && isSame && isGood(current) && !loop) return [];
-  const well = isWell ? [...drifts.filter((one) => hasDrifted(one, present)), present] : drifts;
+  if (presentRunsWell && isSame && isGood(current) && !loop) return [];
+  const goodSnapshots = presentRunsWell
+    ? [...drifts.filter((one) => hasDrifted(one, present)), present]
+    : drifts;
   // Soon after a failed release, the stack may be a mix of old and new versions, which is no target for a rollback.
   const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
-  return well.slice(-driftsRetained).flatMap((content) => {
+  return goodSnapshots.slice(-driftsRetained).flatMap((content) => {
     if (mayBeMix && isLeftover(view, current, content)) return [];
     // a service that has rolled itself back has a version that the history has already
     const last = historyOf(view, stack).findLast(isGood);

@@ -76,7 +76,7 @@ export class Restore {
   ) {
     this.#interim = new Interim(draft.view, fetched);
     [this.#draft, this.#stack] = [draft, stack];
-    for (const file of content.files) this.#file(file);
+    for (const file of content.files) this.#secretOrConfig(file);
     // Remove the services that the content lacks. A mode cannot be changed, so a service with another mode is removed and created again.
     for (const { id, spec } of servicesOf(draft.view, stack)) {
       const wanted = content.services.find((one) => one.spec.Name === spec.Name);
@@ -95,7 +95,7 @@ export class Restore {
   }
 
   /** Chooses the version to use for a recorded secret or config. If that is an older one of this stack, it gets the name back. */
-  #file(file: FileVersion): void {
+  #secretOrConfig(file: FileVersion): void {
     const [draft, { kind, name }] = [this.#draft, file];
     const isPreserved = this.#interim.keptFiles.some(({ id }) => id === file.id);
     const found = isPreserved ? newestOf(draft.view, kind, name) : successorOf(draft.view, file);
