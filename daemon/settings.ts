@@ -50,6 +50,7 @@ export const collector = (text: string): string => {
     throw refused('http://HOST:PORT of a collector', text.replace(/\/\/.*@/, '//…@'));
   return `${text.replace(/\/$/, '')}/v1/traces`;
 };
+/** Validates a `KEY=VALUE` label, and removes the spaces around both parts and the quotes around the value. */
 export const label = (text: string): string => {
   const [, name = '', value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
   if (name.trim() === '') throw refused('KEY=VALUE', text);
@@ -92,6 +93,7 @@ const labelComma = /,(?=[^,=]+=)/;
 /** Removes what surrounds values in files: spaces, line breaks of Windows, quotes. */
 export const bare = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/s, '$2');
 
+/** The definition of one daemon setting. `fallback` is its default, and `parse` validates and converts the user's text. */
 export interface Setting<T = unknown> {
   readonly flag: string;
   readonly help: string;
@@ -275,6 +277,7 @@ export const settings = {
   }),
 };
 
+/** The parsed value of each setting. */
 export type Values = {
   readonly [Key in keyof typeof settings]: (typeof settings)[Key]['fallback'];
 };

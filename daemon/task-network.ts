@@ -33,8 +33,8 @@ export async function connectToTask(
 export type Dial = (to: HostPort, timeoutMs: number) => Promise<Socket>;
 
 /**
- * The program that runs in the task's network: Node.js cannot enter one. It opens connections and passes them to its parent, and
- * looks names up where the task does.
+ * The dialer: a child process that runs in a task's network namespace, because Node.js cannot enter a namespace itself. The dialer opens
+ * connections and passes the sockets to its parent. It resolves names with the task's name servers, which are its arguments.
  */
 const dialer = `
 const resolver = new (require('node:dns').Resolver)({ timeout: 2000, tries: 2 });
@@ -59,7 +59,10 @@ type DialFailure = Pick<NodeJS.ErrnoException, 'message' | 'code'>;
 /** The dialer process itself failed, so nothing is known about the target address. */
 export class DialerError extends Error {}
 
-/** Returns a function that connects from a network namespace until the scope aborts. That also closes the sockets, unless `keepsOpen`. */
+/**
+ * Starts a dialer process in a network namespace, and returns a function that connects through it. The process runs until `scope`
+ * aborts. When the process exits, the sockets that it has opened are closed too, unless `keepsOpen` is set.
+ */
 export function dialerIn(
   namespace: string,
   scope: AbortSignal,
@@ -95,6 +98,7 @@ export function dialerIn(
     });
 }
 
+/** Returns the sandbox of a task's container, which has the path of its network namespace. Throws `DialerError` if there is none. */
 export async function sandboxOf(engineSocket: string, taskId: string): Promise<Sandbox> {
   const sandbox = await taskSandbox(engineSocket, taskId).catch((error: unknown) => {
     throw new DialerError(errorText(error));

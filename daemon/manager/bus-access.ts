@@ -58,7 +58,7 @@ export async function openAccess(
         const member = manager.view().node(id) ?? clientOf(manager.view(), id);
         return member !== undefined && isBarred(member, Date.now());
       },
-      // While there is a leader, the state counts as up to date, so a client that it lacks was removed.
+      // While there is a leader, this manager's state counts as up to date. A client that is missing from that state was removed.
       isCurrent: () => manager.leaderId() !== '',
       now: Date.now,
       ofClient: (clientId) => {
@@ -85,7 +85,7 @@ export async function openAccess(
   };
 }
 
-/** Caches the root's file, which every connection needs, until it changes. */
+/** Returns a getter for the node's root certificate file. Every connection needs that file, so its text is cached until it changes. */
 function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
   let pem = files.certificate('root');
   const forget = files.onCertificates(() => (pem = files.certificate('root')));

@@ -58,7 +58,7 @@ export function certificateTools(options: CertificateToolsOptions): CertificateT
       const { nodeId, role } = verified;
       return { nodeId, role, ...nodeKeyOf(verified.certificate.x509.publicKey) };
     },
-    // Returns the one of a rejoining node's known keys that has signed the proof, if any.
+    // `keys` are the known public keys of a rejoining node. Returns the key that has signed the proof, or undefined.
     provedBy: (claim, proof, keys) => {
       const provenKey = keys
         .map((key) => Buffer.from(key, 'base64'))

@@ -71,7 +71,7 @@ export async function startOwnServer(
   };
 }
 
-/** Checks nats-server's version. If it is too old, a new manager throws; an existing one continues, and logs what to do. */
+/** Checks nats-server's version. If it is too old, this throws on a new manager. A manager that has a store only logs a warning. */
 async function checkServer(binary: string, hasStore: boolean, report: Report): Promise<void> {
   const fault = await serverFault(binary);
   if (fault === undefined) return;
@@ -116,7 +116,10 @@ function reloadOnChange(
   };
 }
 
-/** Checks the store for damage. A clustered server refetches the damaged part from the others; a standalone one keeps what is intact. */
+/**
+ * Checks the store for damage, and logs what it finds. For a clustered server, it also deletes the store's index.
+ * A clustered server refetches the damaged part from the other servers. A standalone server keeps what is intact.
+ */
 async function inspectStore(storeDir: string, isClustered: boolean, report: Report): Promise<void> {
   const blocks = await checkStore(storeDir);
   if (blocks.length > 0)

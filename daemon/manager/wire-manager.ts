@@ -29,6 +29,7 @@ import { secretPlugins } from '../../engine/plugins/secret-plugins.ts';
 import { hostProber } from './probe-host.ts';
 import { recordLevel } from './record-level.ts';
 
+/** Imports the code that only a manager needs, on first use. */
 const load = () => import('./manager-code.ts');
 
 /** Wires a manager's ports to this machine's files, nats-server and network. */

@@ -11,11 +11,13 @@ export type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[]
 
 const invalid = (text: string): Fault => daemonFault('InvalidArgument', text);
 
+/** Splits `HOST:PORT` or `[IPV6]:PORT`. Either part may be empty. Returns undefined for any other text, such as a host alone. */
 export function splitHostPort(text: string): Endpoint | undefined {
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]*)$/.exec(text);
   return match === null ? undefined : { host: match[1] ?? match[2] ?? '', port: match[3] ?? '' };
 }
 
+/** Reports whether this is the wildcard address `0.0.0.0` or `::`. */
 export const isUnspecified = (ip: string): boolean =>
   /^(0\.0\.0\.0|[0:]*::?)$/.test(ip) && ip !== '';
 
@@ -41,6 +43,7 @@ const isGlobal = (ip: string): boolean =>
     ? !/^(0\.0\.0\.0$|22[4-9]\.|23\d\.|255\.255\.255\.255$|169\.254\.)/.test(ip)
     : !/^(fe[89ab]|ff)/i.test(ip);
 
+/** Resolves the listen address from an IP address or an interface name, with or without a port. Throws if it is invalid. */
 export function resolveListen(specified: string, interfaces: Interfaces): Endpoint {
   const text = specified.replace(/^tcp:\/\//, '');
   const given = text.includes(':') ? splitHostPort(text) : { host: text, port: '' };

@@ -38,7 +38,10 @@ export interface ManagerKeys {
   readonly busIssuerSeed: string;
 }
 
-/** keys.json: in the clear, or wrapped with the cluster's unlock key. `version`: the cluster's version with that key. */
+/**
+ * The content of keys.json: the manager's keys in the clear, or encrypted ("wrapped") with the cluster's unlock key.
+ * `version` is the version of the cluster object from which that autolock setting came.
+ */
 type StoredKeys = (ManagerKeys | { readonly locked: string }) & { readonly version?: number };
 const isWrapped = (stored: StoredKeys): stored is { readonly locked: string } => 'locked' in stored;
 const lockPurpose = 'manager keys';
@@ -65,8 +68,10 @@ export interface Certificates {
 }
 
 /**
- * Reads and writes the node's state directory: its identity, certificates, keys and known managers. With autolock, the manager's keys are
- * encrypted ("locked") with the cluster's unlock key. Files are replaced atomically; keys have mode 0600 and directories 0700.
+ * Reads and writes the node's state directory: its identity, certificates, keys and known managers. Files are replaced atomically;
+ * keys have mode 0600 and directories 0700. With autolock, there are two layers of encryption:
+ * - The cluster's unlock key encrypts ("locks" or "wraps") the manager's keys in keys.json, which include the data key.
+ * - The data key encrypts ("seals") the node's private keys: those of its certificate and of its WireGuard tunnels.
  */
 export class NodeFiles implements NodeDisk, AgentFiles {
   readonly #dir: string;
@@ -76,7 +81,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   #unlockKey: Buffer | undefined;
   /** The version of the cluster object from which the current autolock setting came. */
   #lockVersion = 0;
-  /** Locking was requested, and no keys have been written since. */
+  /** Autolock was just turned on, so the next `writeKeys` must also generate a key for renewing the certificate. */
   #isLockNew = false;
   /** The manager's keys, if rewriting them after an autolock change has failed. The next call of `lock` retries. */
   #unwritten: ManagerKeys | undefined;
@@ -140,8 +145,8 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     return existsSync(file) ? this.#openKey(file) : undefined;
   }
   /**
-   * Returns the renewal's key, generating one if needed. Retries reuse it: any requested key may be certified, and
-   * managers must know it.
+   * Returns the private key for renewing the certificate. If there is none yet, it generates a key and writes it to disk.
+   * Retries reuse that key, because the request of any attempt may get certified, and managers must know the certified key.
    */
   beginRenewal(): string {
     return this.pendingKey() ?? this.#generatePendingKey();
@@ -157,7 +162,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const stored = this.#read<StoredKeys>('keys.json');
     return stored !== undefined && isWrapped(stored) && this.#unlockKey === undefined;
   }
-  /** Unlocks the manager's keys. Returns false if the unlock key is wrong. */
+  /** Unlocks the manager's keys, and seals any private key that is still in the clear. Returns false if the unlock key is wrong. */
   unlock(key: Buffer): boolean {
     const stored = this.#read<StoredKeys>('keys.json');
     if (stored === undefined || !isWrapped(stored)) return true;
@@ -173,10 +178,13 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     return true;
   }
   /**
-   * Encrypts the manager's keys on the disk with this unlock key, or stores them in the clear. An older version of the cluster is
-   * ignored, because a manager that has just started may not know the newest. Returns whether anything changed. Throws if the disk fails;
-   * the next call completes the work.
-   * Locking also begins a renewal of the certificate, with a key that was never stored in the clear.
+   * Applies the cluster's autolock setting to the manager's keys on disk. `key` is the unlock key, or undefined to store the keys in
+   * the clear. `version` is the version of the cluster object that has this setting. Returns whether anything changed.
+   * - If `version` is not newer than the applied version, the setting is ignored: a manager that has just started may have an old
+   *   state. Such a call only retries a write that has failed earlier.
+   * - If the unlock key is unchanged, nothing happens.
+   * - Otherwise the keys are rewritten. If the disk fails, this throws, and the next call completes the work.
+   * Turning autolock on also begins a renewal of the certificate, with a private key that was never stored in the clear.
    */
   lock(key: Buffer | undefined, version: number): boolean {
     const stored = this.#read<StoredKeys>('keys.json');
@@ -257,7 +265,10 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#write('keys.json', stored);
     this.#sealPrivateKeys();
   }
-  /** Replaces key, certificate and roots. No rename covers them all, so they first go to one file, from which `recover` can finish. */
+  /**
+   * Replaces the private key, the certificate and the roots. Three files cannot be replaced atomically, so all three texts are first
+   * written to renewal.json. After a crash, `recover` finishes the replacement from that file.
+   */
   writeCertificates(pems: Certificates): void {
     const stored = { ...pems, key: this.#storedKey(pems.key) };
     this.#write('renewal.json', stored);
@@ -322,7 +333,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     rmSync(this.path('renewal.json'), { force: true });
   }
 
-  /** Stores the newest leader term, a log generation and an election epoch, that the agent has obeyed. It ignores older leaders. */
+  /** Stores the newest leader term (a log generation and an election epoch) that the agent has obeyed. The agent ignores older terms. */
   readonly terms = {
     load: (): LeaderTerm =>
       this.#term ?? this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
@@ -359,7 +370,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#term = undefined;
   }
 
-  /** Removes the files of a manager; the node stays in the swarm. Workers do not lock. */
+  /** Removes a demoted manager's files; the node stays in the swarm. Workers have no autolock, so the private keys are decrypted. */
   wipeManager(): void {
     const key = this.certificate('key');
     this.tunnelKeys.setLocked(false);

@@ -89,9 +89,13 @@ async function addressTowards(manager = ''): Promise<string> {
 const previousAddressesMax = 4;
 
 /**
- * Finds the new addresses of a node whose address has disappeared from this machine: the configured one, that of the named interface, or
- * the machine's only address if none was named. An earlier address that reappears, for example a VPN's, is used again. Returns undefined
- * if the node is reachable as before, or if no new address is known.
+ * Returns the node's new addresses if its advertised address must change. The cases, in order:
+ * - The advertised address never belonged to this machine: returns undefined.
+ * - An address that the node advertised earlier has reappeared, for example a VPN's: the node returns to that address.
+ * - The machine still has the advertised address: returns undefined.
+ * - The user has named no address or interface: the node takes the machine's only address.
+ * - Otherwise the node takes the configured `advertiseAddr` or, failing that, the address or interface named when it entered the swarm.
+ * It also returns undefined if the last two cases find no address on this machine.
  */
 export async function movedAddresses(
   { advertiseAddr }: Pick<Config, 'advertiseAddr'>,

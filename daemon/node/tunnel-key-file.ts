@@ -38,7 +38,8 @@ export class TunnelKeyFile {
 
   /**
    * Returns the store of one node ID. Keys that were stored for another ID count as missing.
-   * @param runFile where releases before 0.7 keep the keys. Peers know those, so they are moved to the store.
+   * @param runFile where releases before 0.7 keep the keys. Peers already know the keys in that file, so the store's `read` also
+   * writes: it copies these keys to the state directory, and deletes `runFile`.
    */
   storeOf(nodeId: string, runFile: string): TunnelKeyStore {
     const write = (keys: StoredTunnelKeys): void => {

@@ -22,7 +22,10 @@ import { RoutedSandbox } from './routed-sandbox.ts';
 const connectionsMax = 256;
 const idleMs = 5_000;
 
-/** Writes Traefik's configuration, responds to the ACME challenges that it forwards, and observes it. */
+/**
+ * The daemon's side of the HTTPS proxy (Traefik) on this node. It writes Traefik's configuration, responds to the ACME challenges that
+ * Traefik forwards, and checks that the sites work. Every `taskId` here is that of a proxy task. A backend is a task that gets requests.
+ */
 export class TraefikHost implements ProxyHost {
   readonly #dirOf: (taskId: string) => string;
   readonly #engineSocket: string;
@@ -48,6 +51,7 @@ export class TraefikHost implements ProxyHost {
     this.#dirOf = (taskId) => join(taskDir(taskId), 'proxy');
   }
 
+  /** Creates the directory for a proxy task's configuration, owned by the proxy's user, and returns its path. */
   async prepare(taskId: string, root: FileOwner): Promise<string> {
     const dir = this.#dirOf(taskId);
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -55,6 +59,7 @@ export class TraefikHost implements ProxyHost {
     return dir;
   }
 
+  /** Writes a new version of the configuration for each proxy task, and updates the backend lists and the tasks' hold rules. */
   async write(taskIds: readonly string[], { sites, front, gateway }: ProxyConfig): Promise<void> {
     const backends = new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn)));
     for (const one of this.#backends) if (!backends.has(one)) this.#formerBackends.add(one);
@@ -97,6 +102,7 @@ export class TraefikHost implements ProxyHost {
     });
   }
 
+  /** Updates a proxy task's hold rules, and probes the sites from its network namespace. Returns [] if the task has no namespace. */
   async check(
     taskId: string,
     sites: readonly Site[],

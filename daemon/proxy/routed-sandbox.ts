@@ -13,8 +13,9 @@ import { runIn } from './run-in.ts';
 import { closeIn, connectionsFrom, noteUpgrades } from './task-connections.ts';
 
 /**
- * When to try connecting to unlisted ports. The kernel lists no listener for a port that is redirected or served by a
- * sandboxed runtime.
+ * The kernel lists no listener for a port that is redirected or served by a sandboxed runtime. Trial connections find such "unlisted"
+ * ports. A sample is one call of `sockets`. Trials begin after `afterSamples` samples, and repeat every `everySamples` samples.
+ * Each round tries at most `portsMax` ports, and waits `limitMs` for each connection.
  */
 const trial = { afterSamples: 10, everySamples: 5, portsMax: 4, limitMs: 500 } as const;
 
@@ -36,6 +37,7 @@ export class RoutedSandbox implements RoutedTask {
     this.#namespace = new TaskNamespace(engineSocket, task.id);
   }
 
+  /** Returns the task's listening ports. It also updates the nftables forwarding rules in the task's namespace. */
   sockets(): Promise<TaskSockets | undefined> {
     return this.#namespace.inside((sandbox) => this.#readIn(sandbox));
   }
@@ -64,7 +66,7 @@ export class RoutedSandbox implements RoutedTask {
       await runIn(namespace, ['nft', '-f', '-'], rulesText(forwards));
       this.#rules = rulesText(forwards);
     }
-    // A new task first gets time to start listening. One whose ports were reported before is tried at once.
+    // A new task first gets time to start listening. A task whose ports were reported before does not need that time.
     const mayTryUnlisted = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
     if (this.#samples++ % trial.everySamples === 0 && mayTryUnlisted)
       this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));

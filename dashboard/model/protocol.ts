@@ -65,9 +65,9 @@ export interface ServiceDetails {
   readonly createdAt: number;
   /** With its digest, if it is pinned. */
   readonly image: string;
-  /** Why it differs from its spec. */
+  /** Why the service's actual state differs from its spec. */
   readonly reasons: readonly string[];
-  /** By slot, newest first, as far as they are kept. */
+  /** The current tasks and the retained task history, sorted by slot. The newest task of each slot comes first. */
   readonly tasks: readonly PageTask[];
   /** There are more tasks than these. */
   readonly hasMoreTasks?: true;
@@ -110,7 +110,7 @@ export interface PageTask {
   /** As in Docker: `shop_web.3`. */
   readonly name: string;
   readonly slot: number;
-  /** ID; absent for none. */
+  /** The node's ID; absent if the task has no node. */
   readonly node?: string;
   readonly image: string;
   /** As in Docker: `running`, `failed`. */

@@ -36,6 +36,12 @@ interface VerdictInput {
   readonly past?: number;
 }
 
+/**
+ * Returns the header. The first case that applies decides:
+ * - The connection has a problem, or no state has arrived yet.
+ * - The present state has no leader.
+ * - Otherwise the header counts problems, nodes and tasks. Its tone is `wrong` only for an unmuted problem in the present state.
+ */
 export function verdictOf({ state, connection, count, muted = 0, past }: VerdictInput): Verdict {
   const connectionVerdict = ofConnection(connection);
   if (connectionVerdict) return connectionVerdict;

@@ -65,6 +65,7 @@ export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
   return { ...common, image };
 }
 
+/** Returns the request that sets a node's availability. */
 export function nodeStep(node: DockerNode, verb: keyof typeof availabilities): Step {
   const spec = { ...node.Spec, Availability: availabilities[verb] };
   const version = node.Version.Index;
@@ -81,6 +82,7 @@ export function nodeStep(node: DockerNode, verb: keyof typeof availabilities): S
   };
 }
 
+/** Returns the request that scales, restarts or rolls back a service, or changes its image. Throws if the action does not apply. */
 export function serviceStep(
   service: DockerService,
   action: Extract<Action, { readonly service: string }>,

@@ -29,7 +29,7 @@ export interface Texts {
   readonly hasLogs: boolean;
 }
 
-/** Returns the labels by name. Only public ones have their values, because others may contain passwords, for example those of proxies. */
+/** Returns the labels, sorted by name. Only public labels keep their values: others, such as a proxy's, may contain passwords. */
 export const labelRows = (labels: Labels = {}): readonly LabelRow[] =>
   Object.keys(labels)
     .sort()
@@ -51,7 +51,7 @@ const containerOf = ({
 
 /**
  * Returns the details of a service.
- * @param tasks of the service; more than `tasksMax` if there are more
+ * @param tasks The service's tasks. A list that is longer than `tasksMax` is truncated, and sets `hasMoreTasks`.
  */
 export function serviceDetails(
   service: DockerService,
@@ -129,6 +129,7 @@ function taskList(
   };
 }
 
+/** Converts a task for the browser. `service` is the name of its service. */
 export function taskRow(task: DockerTask, service: string, { hasLogs }: Texts): PageTask {
   const { Slot = 0, NodeID = '', Status } = task;
   const exitCode = Status.ContainerStatus?.ExitCode ?? 0;

@@ -7,6 +7,7 @@ import { cellName, cellsOf, shortName } from '../model/tally.ts';
 import { DAY, tagOf } from '../model/words.ts';
 import { timestampIn } from '../../domain/common/timestamp.ts';
 
+/** A search result. `more` is the text after its label. Choosing the result opens `view`, or shows the swarm at the past time `at`. */
 export interface Found {
   readonly kind: 'service' | 'task' | 'node' | 'network' | 'secret' | 'config' | 'time';
   readonly label: string;

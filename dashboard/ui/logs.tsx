@@ -23,8 +23,8 @@ interface Log {
 }
 
 /**
- * Follows a log and keeps its newest lines. Lines that arrive together are rendered once. A new stream begins with the last lines again, so
- * they replace the old ones.
+ * Follows a log and keeps its newest lines. Lines that arrive together are rendered once. A reopened stream sends the log's last lines
+ * again, so the lines of a new stream replace the lines shown so far.
  */
 function useLines(path: string): Log {
   // The lines are stored with their path, so that those of the previous log are never shown for a new one.
@@ -74,7 +74,8 @@ const LAST_LINES_COUNT = 8;
 const POLL_MS = 3000;
 
 /**
- * Polls the last lines of a log. Following it would hold a second one of the browser's six connections to the server.
+ * Polls the last lines of a log. A browser opens at most six connections to a server, and the state's stream already holds one.
+ * Following the log would hold another connection.
  * @param isGrowing false for the log of a task that has ended
  */
 function useLastLines(path: string, isGrowing: boolean): Log {

@@ -19,6 +19,7 @@ export const server = serverAt(() => token.peek(), fetch.bind(globalThis));
 export const connection = signal<Connection>({ kind: 'connecting' });
 export const isVisible = signal(!document.hidden);
 export const access = signal<Access>({ kind: 'access', mayWrite: false, hasLogs: true });
+/** The swarm's latest state, or undefined until the server has sent it. */
 export const present = signal<State | undefined>(undefined);
 /** The state at `address.at`, once it is reconstructed. */
 export const past = signal<State | undefined>(undefined);
@@ -70,6 +71,7 @@ export const muted = computed(
   (): ReadonlySet<string> => new Set(isPast.value ? [] : mutedKeys.value.split(' ')),
 );
 
+/** Updates the `muted` signal from these mutes, without storing them. */
 export function showMutes(mutes: Mutes): void {
   mutedKeys.value = Object.keys(mutes).join(' ');
 }
@@ -80,8 +82,8 @@ const setMutes = (change: (mutes: Mutes) => Mutes): void => showMutes(changeMute
 export const reviewMutes = (state: State): void => setMutes((mutes) => lastingMutes(mutes, state));
 
 /**
- * Mutes or unmutes a problem. A mute stores when the problem was last seen. That must not be before the problem began (`since`), even if
- * `now` lags, or the problem would count as a new one and lose its mute.
+ * Mutes or unmutes a problem. A mute stores the time when the problem was last seen. That time must not be earlier than the problem's
+ * start (`since`), even if `now` lags. Otherwise the problem would count as a new problem, and lose its mute.
  */
 export const toggleMuted = ({ key, since = 0 }: ProblemRow): void =>
   setMutes((mutes) => {
@@ -117,7 +119,9 @@ function open(next: Address): void {
   location.hash = formatAddress(next);
   address.value = parseAddress(location.hash);
 }
+/** Navigates by changing some parts of the address. */
 export const go = (next: Partial<Address>): void => open({ ...address.value, ...next });
+/** Returns from a past time to the present, in the same view. */
 export const goNow = (): void => {
   const { view, by } = address.value;
   open({ view, by });
@@ -138,6 +142,7 @@ export const focus = computed((): ReadonlySet<number> | undefined => {
   );
 });
 
+/** Numbers of the nodes that have a muted problem. */
 export const mutedNodes = computed(
   (): ReadonlySet<number> =>
     new Set(

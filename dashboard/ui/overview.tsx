@@ -270,7 +270,7 @@ function Service(props: {
   );
 }
 
-/** Describes a job's progress. It is done when it has the desired number of completions. */
+/** Describes a job's progress. `count` is the number of its running tasks. A job is done when it has the desired completions. */
 export function jobWords({ wanted, done = 0, lastRunAt }: PageService, count: number): string {
   if (count > 0) return `${formatNumber(count)} running`;
   if (isPast.value) return 'not running';

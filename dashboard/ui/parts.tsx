@@ -130,6 +130,7 @@ export const Unknown = (props: { readonly what: string; readonly error: string }
   </p>
 );
 
+/** Renders the view of an object that is not in the shown state. `what` is its kind, such as `service`. */
 export const Gone = ({ what }: { readonly what: string }) => (
   <>
     <Back />

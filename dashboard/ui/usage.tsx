@@ -123,11 +123,13 @@ const taskRows = ({ tasks }: UsageOverview): readonly Row[] =>
 export const SwarmUsage = () =>
   isPast.value ? null : <Usage query="sums=1" column="Service" rowsOf={serviceRows} />;
 
+/** Renders the usage of a service's tasks, and their total if there are several. */
 export const UsageOfService = ({ name }: { readonly name: string }) =>
   isPast.value ? null : (
     <Usage query={`service=${encodeURIComponent(name)}`} column="Task" rowsOf={totalAndTaskRows} />
   );
 
+/** Renders the usage of the tasks on one node. */
 export const UsageOfNode = ({ id }: { readonly id: string }) =>
   isPast.value ? null : (
     <Usage query={`node=${encodeURIComponent(id)}`} column="Task" rowsOf={taskRows} />

@@ -37,17 +37,17 @@ export const limits = {
   /** Largest stored object, bytes (one command's spec). */
   specBytesMax: 1.5 * MiB,
   serverPayloadBytesMax: 4 * MiB,
-  /** Changes of one plan in one transaction; the rest follows in the next. Each costs a message to its nodes. */
+  /** Changes that one plan makes in one transaction; the rest follows in the next transaction. Each change costs a message to its nodes. */
   planChangesMax: 5_000,
   /** Ended tasks that are retained for one slot, regardless of the history's retention limit and `MaxAttempts`. */
   taskHistoryPerSlotMax: 1_000,
   /** How long a service retains one failed task beyond its task history, from the time of the failure. */
   evidenceRetentionMs: 7 * 24 * 3_600_000,
-  /** A slot gets a new task at most this often because the last one ended, even with a restart delay of 0. */
+  /** The minimum interval between restarts of one slot's task, even with a restart delay of 0. */
   restartIntervalMsMin: 1_000,
   /** How long a replacement waits for the task that it replaces to stop. */
   taskStopWaitMs: 60_000,
-  /** How long the tasks of a drained node stay because others of their service find no node. */
+  /** How long tasks stay on a drained node while another task of their service waits in vain for a node or an address. */
   drainWaitMs: 30_000,
   /**
    * How long a backup, or the last step of a volume's move, waits for a member of a replicated database.
@@ -79,7 +79,7 @@ export const limits = {
   /** Free disk space below which reports of nodes wait, and below which commands that add to the state are refused, bytes. */
   diskFreeForReportsBytes: 512 * MiB,
   diskFreeForCommandsBytes: 256 * MiB,
-  /** Waiting changes of a node's membership: requests of clients, and as many of the node itself. */
+  /** Queued changes of a node's membership. The limit applies separately to clients' requests and to the node's own changes. */
   membershipChangesWaitingMax: 64,
   managersKnownMax: 1_000,
   /** Archived states of a manager. When there are more, an operator must remove some first. */
@@ -139,8 +139,12 @@ export const limits = {
   pluginResponseBytesMax: MiB,
   pluginErrorLengthMax: 1_000,
   /**
-   * Secrets from drivers: requests that one driver handles at the same time, and all that are pending; how long a driver may take; how
-   * long the leader lets a node wait for its response, which is less than the node's timeout; and how long it keeps a late one, ms.
+   * The limits for secrets from drivers, in order:
+   * - the requests that one driver handles at the same time;
+   * - all pending requests;
+   * - how long a driver may take;
+   * - how long the leader lets a node wait for the response, which is less than the node's timeout;
+   * - how long the leader keeps a late response.
    */
   secretCallsMax: 16,
   secretCallsPendingMax: 4_096,
@@ -306,7 +310,7 @@ export const limits = {
   /** Services with their own series in a node's metrics, and the length of their label values. */
   serviceSeriesMax: 500,
   serviceSeriesNameMax: 63,
-  /** Services in one report of their connections, and connections of one at a node: a kernel follows fewer. */
+  /** Services in one report of connection counts, and the highest count for one service on a node. A kernel tracks fewer connections. */
   servicesCountedMax: 256,
   connectionsMax: 10_000_000,
   /** A request for tables of networks counts as this many messages, because its response can be large. */
@@ -334,7 +338,10 @@ export const limits = {
   descriptionLengthMax: 64 * KiB,
   descriptionNameMax: 256,
   descriptionListMax: 256,
-  /** Changes of a node's description: burst and rate in bytes (a full one per minute), and the minimum cost of one. */
+  /**
+   * The rate limit for changes of a node's description, in bytes: the burst, the rate (about one full description per minute), and the
+   * minimum that one change costs.
+   */
   descriptionChangeBytesBurst: MiB,
   descriptionChangeBytesPerS: KiB,
   descriptionChangeBytesMin: 2 * KiB,
@@ -379,8 +386,9 @@ export const limits = {
   joinLabelsMax: 256,
   joinLabelsTextMax: 16 * KiB,
   /**
-   * New nodes that one manager admits per second, unless a label of the cluster has another number; the burst, as time at this rate; and
-   * how long others wait, ms. 250 at once, and 500 more within 20 s, are enough to create a large cluster automatically.
+   * The rate limit for joining nodes. One manager admits `joinsPerS` nodes per second, unless a cluster label sets another rate.
+   * The burst is the number of nodes that this rate admits in `joinBurstMs`. Further nodes wait for at most `joinWaitMsMax`.
+   * That admits 250 nodes at once and 500 more within 20 s, which is enough to create a large cluster automatically.
    */
   joinsPerS: 25,
   joinBurstMs: 10_000,
@@ -415,7 +423,7 @@ export const limits = {
   /** How long the root of a cancelled rotation stays trusted, ms; and the number of such roots. */
   formerRootRetentionMs: 3_600_000,
   formerRootsMax: 8,
-  /** Pinned keys of one manager's server, and how long unused ones stay, ms. */
+  /** The number of pinned keys of one manager's server, and how long an unused key stays pinned, ms. */
   pinnedKeysMax: 16,
   formerKeyRetentionMs: 3_600_000,
   /** Recorded keys of one node; how long unused ones stay, ms; and the length of one, characters. */

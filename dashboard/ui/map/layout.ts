@@ -9,6 +9,7 @@ export interface RowSize {
   readonly group: string;
 }
 
+/** The position of a row and the grid of its cells. The cells of one row may wrap over several lines, with `perLine` cells on each. */
 export interface PlacedRow {
   readonly x: number;
   readonly y: number;
@@ -50,6 +51,7 @@ export interface Rect {
 
 export type By = 'node' | 'service' | 'network';
 
+/** Returns the rectangle of the row's cell with this index. */
 export const cellAt = (row: PlacedRow, cell: number): Rect => ({
   x: row.cellsX + (cell % row.perLine) * row.stepX,
   y: row.cellsY + Math.floor(cell / row.perLine) * row.stepY,
@@ -74,7 +76,7 @@ export function capacityOf(rows: readonly RowSize[]): number {
   return Math.ceil(wanted / step) * step;
 }
 
-/** Places the cells of a row: `perLine` cells of normal size, or more and narrower ones. */
+/** Places a row's cells on `lines` lines of `perLine` cells. If the row has more cells than that, they are made narrower to fit. */
 function fill(
   row: RowSize,
   area: Rect,
@@ -167,6 +169,7 @@ function lines(
   return { level: 'lines', rows: placed, names, bars, heads: [] };
 }
 
+/** A candidate layout with `count` columns. Each row has `lines` lines of `perLine` cells of `size` pixels, after `names` pixels. */
 interface Columns {
   readonly count: number;
   readonly rowsPerColumn: number;
@@ -341,7 +344,14 @@ function pendingBand(width: number, y: number, height: number, left: number): Pl
   return fill(noRow, { x: 0, y, width, height }, { perLine, lines: 1, size: cell });
 }
 
-/** Returns the most detailed layout that fits the size. */
+/**
+ * Returns the most detailed layout that fits the size. It prefers, in this order:
+ * - `boxes`, only for a map of at most 8 nodes;
+ * - `lines`;
+ * - `columns` for nodes, or `flow` for services and networks;
+ * - `squares`, which always fits.
+ * A map by node also gets a band at the top, for the tasks without a node.
+ */
 export function layoutOf(
   rows: readonly RowSize[],
   by: By,

@@ -81,6 +81,7 @@ export function nextBy(): void {
   go({ by: tabs[(at + 1) % tabs.length]?.[0] ?? 'node' });
 }
 
+/** Renders the map of all tasks: the tabs for its grouping, the legend and the canvas. Each task is a cell in a row. */
 export function SwarmMap() {
   return (
     <section id="right" aria-label="Map">
@@ -148,6 +149,7 @@ function open(at: Place): void {
   if (id !== undefined) go({ view: { kind: by.value, id } });
 }
 
+/** Renders the map's canvas, and repaints it when the scene changes. `cursor` follows only the keyboard; `place` also the pointer. */
 function Canvas() {
   const canvas = useRef<HTMLCanvasElement>(null);
   const cursor = useSignal<Place | undefined>(undefined);

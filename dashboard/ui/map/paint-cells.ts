@@ -37,7 +37,7 @@ export function paintCell(pen: Pen, at: Rect, state: number, isFocused: boolean)
   }
 }
 
-/** Draws a failed task with at least `least` pixels, so that one of ten thousand is visible. */
+/** Draws a failed task at least `minSize` pixels wide and high, so that one failure among ten thousand tasks is visible. */
 export function paintFailed(pen: Pen, { x, y, width, height }: Rect, minSize = 8): void {
   const wide = Math.max(width, minSize);
   const high = Math.max(height, minSize);

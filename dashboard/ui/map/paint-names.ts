@@ -1,4 +1,7 @@
-/** Draws the beginning of rows: names, load, and why a node refuses a task. */
+/**
+ * Draws the beginning of rows: names, load, and why a node refuses a task.
+ * In a text's style, `ink` is the colour and `most` the maximum width. `row.key` is the node's index in the state's arrays.
+ */
 
 import type { PageNode } from '../../model/protocol.ts';
 import { bytes, duration, many, percent } from '../../model/words.ts';
@@ -31,7 +34,13 @@ export function paintName(
     pen.text(role, at.x + wide + 6, mid, { ink: 'quiet', size, most: most - wide - 6 });
 }
 
-/** Draws what follows a node's name: its load, its state, or why it refuses the selected task. */
+/**
+ * Draws what follows a node's name. The first of these that exists is drawn:
+ * - why the node refuses the selected pending task (`notes`);
+ * - the node's state, if it is not ready;
+ * - its availability, if it is not active;
+ * - bars for its CPU and memory load.
+ */
 export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, node: PageNode): void {
   const { layout, notes, state, reserved, muted, now } = scene;
   const x = layout.names;

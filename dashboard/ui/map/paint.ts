@@ -70,6 +70,7 @@ function paintPending(pen: Pen, scene: Scene): void {
   pen.text(`+ ${count - shown.length}`, end, mid, { ink: 'wait', size });
 }
 
+/** Draws the tasks of all rows. `focus` has the highlighted services; if it is set, the tasks of other services are dimmed. */
 function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): void {
   const failed: (() => void)[] = [];
   rows.rows.forEach((row, i) => {

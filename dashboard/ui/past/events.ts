@@ -43,7 +43,7 @@ const ERROR_MAX = 120;
 const SAME_CHANGE_MS = 60_000;
 const SAME_FAILURE_MS = 10 * 60_000;
 
-/** Similar events, shown as one line. */
+/** Similar events, shown as one line. `at` is the time of the oldest event so far; the next event joins if it is close to that time. */
 interface Group {
   /** The index of the group's line. */
   readonly place: number;
@@ -142,6 +142,7 @@ function describeServiceEvent(event: PastEvent, name: string): string | undefine
   return by === undefined ? undefined : `${name}: ${words}`;
 }
 
+/** Reports whether a node in this state counts as down. */
 export const isDown = (state: string | undefined): boolean =>
   state === 'down' || state === 'unknown' || state === 'disconnected';
 
