@@ -35,7 +35,7 @@ export function withoutIdempotencyKey(caller: Caller): Omit<Caller, 'idempotency
 export interface RouteCall {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
-  /** What stands for `{id}` or `{name}` in the route's path. */
+  /** The value of `{id}` or `{name}` in the route's path. */
   readonly id: string;
   readonly query: Query;
   /** The requested API version, or the newest one. */
@@ -55,7 +55,7 @@ export interface RouteReply {
   readonly items?: Iterable<unknown>;
 }
 
-/** Returns a reply to send, or undefined if the handler has sent it itself. */
+/** Handles one route. Returns the reply to send, or undefined if the handler has already written the response. */
 export type Handler = (call: RouteCall) => Promise<RouteReply | undefined>;
 
 /** Handlers by method and path, such as `GET /services/{id}/logs`. Those of Docker's API are specified in swarm-compat §2.3 and §2.4. */
@@ -63,6 +63,7 @@ export type Routes = Readonly<
   Record<`${'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'} /${string}`, Handler>
 >;
 
+/** The dependencies that all route handlers share. */
 export interface Deps {
   readonly swarm: LocalSwarm;
   readonly engine: EngineClient;
@@ -73,7 +74,7 @@ export interface Deps {
   readonly readers: Readers;
   readonly cutStreams: CutStreams;
   readonly turns: Turns;
-  /** A separate queue for the logs of tasks: other requests do not wait behind a thousand of them. */
+  /** A queue like `turns`, only for opening task logs, so that other requests do not wait behind a thousand log reads. */
   readonly logTurns: Turns;
   readonly readTlsInfo: ReadTlsInfo;
   readonly signClient: SignClient;

@@ -82,6 +82,7 @@ export class NodeParts {
     this.#startChildren(managerParts(this.#manager));
   }
 
+  /** Starts the parts that every node has: the certificate renewal and the agent. */
   addAgent(identity: NodeIdentity): void {
     if (!isManager(identity)) this.#options.emit({ type: 'part.placed', identity });
     this.#startChildren({
@@ -108,7 +109,7 @@ export class NodeParts {
     } catch (error) {
       emit({ type: 'part.failed', part: 'agent', error });
       if (!(error instanceof ClonedNode)) throw error;
-      // A clone's agent is not restarted, because it would take over when the original reboots.
+      // A clone is a copy of another node's disk. Its agent is not restarted, because it would take over when the original reboots.
       await aborted(scope);
     }
   }
@@ -117,6 +118,7 @@ export class NodeParts {
     this.#options.supervisor.startAll(childSpecsOf(trees.daemon, parts));
   }
 
+  /** Stops all parts, in the reverse of their order in the supervision tree. */
   async remove(): Promise<void> {
     const { supervisor, emit } = this.#options;
     emit({ type: 'part.removed' });
@@ -132,6 +134,7 @@ export class NodeParts {
     if (this.#manager === undefined) return '';
     if (unsupported !== '') return unsupported;
     const { starts, identity } = this.#manager;
+    // A "hold" is a stored verdict that keeps nats-server from starting. `contradiction`: the state has diverged from the other managers.
     const { hold, archivedState } = starts;
     if (hold?.kind === 'contradiction') return divergenceMessage(hold.why);
     return archivedState !== undefined && identity.joining === true

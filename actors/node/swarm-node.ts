@@ -68,6 +68,9 @@ import type { NodePorts } from './ports.ts';
 import { reachOf } from './reach.ts';
 import { probeTunnelOn, trafficModeOn } from '../manager/remote/encryption.ts';
 
+// A node's "parts" are its agent and, on a manager, the manager and its nats-server. Membership changes (init, join, leave, unlock) go
+// through a state machine, one at a time. The "session" is the agent's registration with the leader.
+
 /** How long a request waits for a manager that does not run, ms: normally, and while the manager is restarting for a membership change. */
 const managerTimeoutMs = { request: 5_000, changing: 30_000 } as const;
 /** How long to wait for the node's session, ms. A node without a working engine gets none, but can still be a manager. */
@@ -85,11 +88,12 @@ export class SwarmNode {
   readonly #parts: NodeParts;
   readonly #steps: NodeSteps;
   readonly #membership: ActorChild<typeof membershipMachine>;
+  /** What is needed to send requests to actors on any node: the local actor registry, the bus and the clock. */
   readonly #reach: Reach;
   readonly #names: ImageNames;
   readonly #logs: TaskLogs;
   readonly #listeners = new Set<(changes: readonly Applied[]) => void>();
-  /** Replies of the changes that are still in progress. */
+  /** The callers that wait for a membership change, by the change's number. */
   readonly #replies = new Map<number, Reply>();
   #lastChange = 0;
   #startedAt = 0;
@@ -142,7 +146,7 @@ export class SwarmNode {
         this.#replies.delete(id);
         if (error === undefined) reply?.resolve(result);
         else if (reply !== undefined) reply.reject(error);
-        // a failure of the node's own changes leaves parts stopped
+        // No caller waits, so the node requested this change itself. The failure has left parts stopped, so the daemon must exit.
         else fail(error);
       },
     });
@@ -278,7 +282,7 @@ export class SwarmNode {
     return manager.view();
   }
 
-  /** Sends a request to the manager that runs, and again to the next one if it ended without having done anything. */
+  /** Runs an operation on the running manager. If that manager stops before it has done anything, retries on the restarted manager. */
   async #withManager<T>(operation: (manager: Manager) => Promise<T>): Promise<T> {
     for (;;) {
       const manager = await this.#awaitManager();
@@ -296,6 +300,7 @@ export class SwarmNode {
       }
     }
   }
+  /** Attaches a standalone container to swarm networks, and returns the addresses and DNS settings assigned to it. */
   async attach(request: AttachRequest): Promise<ContainerPlace> {
     // After a restart, the API is served before the agent has connected.
     if (this.#parts.agent === undefined && this.#own.current !== undefined && !this.#own.isLocked)
@@ -415,7 +420,10 @@ export class SwarmNode {
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
     const blockedReason = this.#parts.blockedReason(this.#status);
     if (blockedReason !== '') return Promise.reject(daemonFault('Unavailable', blockedReason));
-    // Just after the daemon's start, a request waits for as long as the manager may take to start, unless it has already failed.
+    // The timeout has three cases:
+    // - `changing` while the manager restarts for a membership change.
+    // - `request` if the manager has failed.
+    // - Otherwise `request`, or just after the daemon's start the remaining time that the manager may take to start (`startLeftMs`).
     const { request, changing } = managerTimeoutMs;
     const startLeftMs = this.#startedAt + startTimeoutMs - this.#ports.clock.now();
     return this.#parts.running.waitUntilSet(() => {

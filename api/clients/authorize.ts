@@ -16,7 +16,8 @@ import type { ClientsManager } from './ports.ts';
 
 /**
  * Checks that a bus client has permission for a request. Returns the request with the full ID of its service or network, so that the API
- * acts on the object that was checked. Throws `PermissionDenied`, or `NotFound` for a missing service that would be the client's own.
+ * acts on the object that was checked. Throws `PermissionDenied` otherwise. A missing service is reported as `NotFound` only if the
+ * client's permissions cover its name, or if it is a job requested by ID.
  */
 export async function authorizeRequest(
   manager: Pick<ClientsManager, 'view' | 'read'>,

@@ -20,9 +20,9 @@ import { changedFields } from './changed-fields.ts';
 export interface BusEvent {
   readonly kind: EventKind;
   readonly action: ActionOf<EventKind>;
-  /** The stack of its service; absent for none. */
+  /** The stack that the object belongs to, if any. */
   readonly stack?: string;
-  /** The name of the service, or the object's ID: clients choose events by it. */
+  /** What clients filter by: the service's name for services and tasks, the stack's name for releases, and otherwise the object's ID. */
   readonly name: string;
   readonly data: Readonly<Record<string, unknown>>;
 }
@@ -80,7 +80,7 @@ function taskEvent({ before, after }: AppliedTo<'task'>): BusEvent | undefined {
   const task = after ?? before;
   if (task === undefined) return undefined;
   const isSame = before?.status.state === after?.status.state;
-  // the desired state of a task that has ended is irrelevant
+  // Without a new state, only a new desired state is an event, and only if the task has not ended.
   if (isSame && (before?.desired === after?.desired || isTerminal(task.status.state)))
     return undefined;
   return eventOfTask(task, after === undefined ? 'removed' : after.status.state, before);
@@ -100,7 +100,7 @@ export function lostTaskEvents(
   const nodes = new Map<string, Pick<AppliedTo<'node'>, 'before' | 'after'>>();
   for (const { kind, id, before, after } of changes)
     if (kind === 'node') nodes.set(id, { before, ...nodes.get(id), after });
-  // a node that is removed within its grace period is given up at once
+  // If a node is removed within its grace period, its tasks become `orphaned` in the same record. They count as lost at once.
   const orphans = changes.flatMap(({ kind, before, after }) =>
     kind === 'task' && after?.status.state === 'orphaned' && before ? before : [],
   );
@@ -255,6 +255,7 @@ function volumeEvent(
 ): BusEvent | undefined {
   const event = (action: ActionOf<'volume'>, data: object = {}): BusEvent =>
     namedEvent('volume', id, action, data);
+  // `leftBy` names the slot (replica) that has continued on another node without this copy's data.
   const abandonedCopy = after?.copies.find(
     ({ nodeId, leftBy }) => leftBy && copyOn(before, nodeId)?.leftBy !== leftBy,
   );
@@ -272,6 +273,8 @@ function volumeEvent(
 /** Returns an event when a release's outcome changes. The event's action is the new outcome. */
 function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | undefined {
   if (after === undefined || after.outcome === before?.outcome) return undefined;
+  // A release is one deploy of a stack. `restores`: the number of the release that a rollback returns to. `isRepeat`: the deploy repeats
+  // the release with the same number, changing at most replica counts.
   const { stack, number, outcome, restores, isRepeat, failure } = after;
   // The services' own error messages are left out, because they may quote the services' output.
   const error =

@@ -60,12 +60,13 @@ function causeData(change: Applied, { command, by, via }: Cause): BusEvent['data
   };
 }
 
-/** An in-memory buffer of this manager's most recent events, for clients that were disconnected or whose leader was lost. */
+/** An in-memory buffer of this manager's most recent events. Clients catch up from it after a disconnect or a change of leader. */
 export class EventFeed {
   readonly #generation: number;
   #events: PlacedEvent[] = [];
   /** The buffer has all events after the record with this index. */
   #from: number;
+  /** The index of the newest record that the buffer has processed. */
   #upTo: number;
 
   constructor(generation: number, index: number) {
@@ -123,7 +124,7 @@ export class EventFeed {
   /** Returns one page of the buffered events that follow the position and are wanted. */
   after(from: RecordPlace, isWanted: (event: PlacedEvent) => boolean): EventPage {
     const events: PlacedEvent[] = [];
-    // most readers are near the end
+    // Search from the end, because most clients have missed only a few events.
     const first = this.#events.findLastIndex((event) => !isAfter(event, from)) + 1;
     for (const event of this.#events.slice(first)) {
       if (!isWanted(event)) continue;

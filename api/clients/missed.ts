@@ -37,22 +37,23 @@ export class MissedEvents {
 
   /**
    * Handles `event.missed`: returns one page of past events, and the index of the state that was read.
-   * @param reads the client's expensive reads. Requests wait for a leader before they queue there, or they would pile up without one
+   * @param reads the queue that runs the client's expensive reads one at a time. A request waits for a leader before it enters the queue,
+   * so that requests do not pile up there while the swarm has no leader.
    */
   async handle(
     client: Client,
     request: MissedRequest,
     reads: Queue,
   ): Promise<{ readonly result: PastPage; readonly index: number }> {
-    // only other managers may have the last records of a lost leader
+    // Catch up first: after a leader is lost, its last records may have reached only other managers.
     const { index } = await this.#options.manager.read();
     return { result: await reads.run(() => this.#page(client, request)), index };
   }
 
   /**
-   * Returns the oldest events that a consumer has not acknowledged. If there are none and its position has dropped out of memory, the
-   * position is advanced past the unwanted events. Otherwise a consumer of rare events would search the archive, and get a gap when the
-   * archive expires.
+   * Returns the oldest events that a consumer (a durable event reader) has not acknowledged.
+   * It may also write to the state: if no event is pending and the consumer's position is older than the in-memory buffer, the position is
+   * advanced past the unwanted events. Otherwise a consumer of rare events would search the archive, and get a gap once that expires.
    */
   async pending(client: Client, name: string, state: ConsumerState): Promise<PastPage> {
     const { position, filter } = state;
@@ -68,9 +69,9 @@ export class MissedEvents {
   async handleManagerRequest({ body, reply }: BusMessage): Promise<void> {
     // `asked` is the wire name of the client's request.
     const { client: id, allow, asked: request } = plainFields(body) ?? {};
-    // a manager that has just started may be behind the other one
+    // Read the latest state, because this manager may have just started and may not know the client yet.
     const owner = ownerOf(await this.#options.manager.read(), String(id));
-    // a task has the permissions of its own version of the service
+    // Prefer the permissions in the request. If the client is a task, they come from the task's version of the service, which may be old.
     const Allow = Array.isArray(allow) ? allow.map(String) : owner?.spec.Allow;
     const client = owner && { ...owner, spec: { ...owner.spec, Allow: Allow ?? [] } };
     reply?.(client && (await this.#localPage(client, plainFields(request) ?? {})));

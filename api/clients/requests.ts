@@ -44,6 +44,7 @@ const stateWrites = { burst: 4 * 2 ** 20, perS: 2 ** 18 } as const;
 const renewals = { burst: 10, perS: 0.01 } as const;
 /** Limit for the requests of consumers and standby actors, most of which may write to the log. */
 const leases = { burst: 2_000, perS: 1_000 } as const;
+/** Limit for `api.describe`, shared by all clients. */
 const descriptions = { burst: 100, perS: 20 } as const;
 
 type ListFields = RequestOf<'service.list'>;
@@ -92,6 +93,7 @@ export class ClientRequests {
     this.#descriptions = new TokenBucket(descriptions, options.clock.now());
   }
 
+  /** Drops the rate limits and counters of a client that was removed. */
   forget(client: string): void {
     this.#senders.delete(client);
   }
@@ -115,6 +117,7 @@ export class ClientRequests {
     return sender;
   }
 
+  /** Handles one bus request and replies with its result or error, unless another manager has already responded to the client. */
   handle({ subject, body, reply, inbox, traceparent = '' }: BusMessage): void {
     if (reply === undefined) return;
     const { client, operation } = subjects.clientOf(subject);
@@ -197,6 +200,9 @@ export class ClientRequests {
   /**
    * Validates, authorizes and runs one request. The state was at least as new as the response's `index`, so a client that follows the
    * events after that index misses nothing.
+   * @param id the name in the sender's certificate: a client's ID, or a task's ID if a service acts as the client
+   * @param name the operation, such as `service.list`
+   * @param open the number of the sender's requests that have no response yet, including this request
    */
   async #carryOut(
     id: string,
@@ -305,6 +311,7 @@ export class ClientRequests {
     return { result: state === undefined ? null : JSON.parse(state) };
   }
 
+  /** Runs an operation that the bus shares with the HTTP API. A list is returned as one page; a change is also logged. */
   async #run(
     { spec: { Name } }: Client,
     name: BusOperation,
@@ -315,7 +322,7 @@ export class ClientRequests {
     const { isList, effect } = definitionNamed(name);
     if (isList) {
       const { limit = 0, next: after = '' } = request as ListFields;
-      // commands of other clients go first
+      // A list is expensive, so it waits for its turn and lets other clients' commands run first.
       await api.turns.next();
       const list = () =>
         runList(api, name, { filters: filtersOf(name, request), limit, after, withStatus: true });

@@ -114,6 +114,7 @@ export class EventStream {
     await ended;
   }
 
+  /** Relays the engine's live events until abort. After a disconnect it reconnects with backoff, and resumes after the last event sent. */
   async #followEngine(signal: AbortSignal): Promise<void> {
     const { engine } = this.#options;
     for (let failures = 1; !signal.aborted; failures++) {
@@ -155,7 +156,7 @@ export class EventStream {
   }
 
   #send(): void {
-    // a client that would miss events has to connect again
+    // If sending fails, disconnect the client, so that it reconnects instead of silently missing events.
     this.#drain().catch(this.#options.cutOff);
   }
 

@@ -27,6 +27,7 @@ export function checkContentType(req: IncomingMessage): void {
     );
 }
 
+/** Parses a JSON body as Docker's daemon does. Throws a 400 if it is invalid or nested too deeply. */
 export function parseJson(body: Buffer): unknown {
   if (tooDeepAt(body) !== undefined)
     throw new HttpError(400, `invalid JSON: exceeded max depth of ${depthMax} levels`);
@@ -68,6 +69,7 @@ export function fieldsByName(json: unknown): ReadonlyMap<string, unknown> {
 
 /** Bodies that are being received. */
 const openBodies = new Set<Incoming>();
+/** The total size of the buffers of `openBodies`. */
 let heldBytes = 0;
 /** Rate limit for large bodies. Without it, one client could keep the daemon busy with reading and garbage collection. */
 const largeBodyRate = new TokenBucket(
@@ -118,6 +120,12 @@ class Incoming {
     return this.#buffer.subarray(0, this.#size);
   }
 
+  /**
+   * Appends a chunk, and enforces three limits:
+   * - A body above the maximum size is refused.
+   * - Bytes beyond `requestBodySmallBytes` count against the shared rate limit, and the body is refused if that limit is exceeded.
+   * - While all open bodies together hold too much memory, the largest body is refused, which may belong to another request.
+   */
   add(chunk: Buffer): void {
     const size = this.#size + chunk.length;
     if (size > limits.requestBodyBytesMax) {

@@ -15,7 +15,7 @@ export interface Piece extends LogChunk {
 /** Splits a response of Docker's log routes, requested with `timestamps=1`. */
 export interface PieceParser {
   push(bytes: Buffer): Piece[];
-  /** Whether it has data that may be a complete piece, which only later data can show. */
+  /** Whether the parser is holding back data, because only later data can show where the current piece ends. */
   readonly isHolding: boolean;
   /** Returns the held data as pieces, without waiting for more. */
   release(): Piece[];
@@ -141,7 +141,7 @@ export class TerminalPieces implements PieceParser {
   #take(text: string, pieces: Piece[]): void {
     if (text === '') return;
     const lineEnd = text.indexOf('\n') + 1;
-    // The daemon's error is the last text, and has no head. It may follow an unfinished line, but never begins one.
+    // The daemon's error comes last in the response, and has no head. It may follow an unfinished line, but never directly follows a head.
     const errorAt = text.indexOf(incompleteLogPrefix, this.#head === undefined ? 0 : 1);
     this.failure =
       errorAt < 0 ? undefined : text.slice(errorAt + incompleteLogPrefix.length).trim();

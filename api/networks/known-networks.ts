@@ -6,7 +6,7 @@ import { clusterIdOf, engineNetworks, type NetworkResource } from '../../engine/
 import { pick, required } from '../resolve.ts';
 import { readNetworkSpec } from '../view/readable.ts';
 
-/** A network that clients can name here: one of the cluster, or one of this node's engine only. */
+/** A network that clients of this node can refer to: a swarm network, or a local network of this node's engine. */
 export interface KnownNetwork {
   readonly id: string;
   readonly name: string;
@@ -55,6 +55,7 @@ export class KnownNetworks {
     return found;
   }
 
+  /** Whether this node is a manager that failed to read the cluster state. Always false on a worker. */
   get lacksState(): boolean {
     return this.#loadErrors.swarm !== undefined;
   }
@@ -73,7 +74,8 @@ const scopeOf = ({ isOfCluster, here }: KnownNetwork): string =>
   isOfCluster ? 'swarm' : (here?.Scope ?? '');
 
 /**
- * Loads the networks of the cluster and of the engine. It tolerates an unreachable engine or leader, and throws if neither supplies any.
+ * Loads the swarm's networks and the engine's networks. An unreachable leader or engine is tolerated. Throws only if the engine fails and
+ * there is no cluster state either. Without the state, as on a worker, swarm networks are known only by their stand-ins.
  */
 export async function knownNetworks({
   swarm,

@@ -82,6 +82,8 @@ export const maintenanceHandlers: Handlers = {
     const { id, spec } = getNode(view, request.id);
     if (spec.Availability === 'active' && !request.cancel)
       throw daemonFault('FailedPrecondition', `node ${request.id} is active: pause it first`);
+    // `leaving`: the services with tasks to move off the node. `moving`: the services with an unfinished move.
+    // `obstacle`: why the node cannot be emptied without an outage.
     const { leaving, moving, obstacle } = evacuationOf(view, id, wallNow());
     // `service.stay` ends an unfinished move, and leaves the remaining tasks where they are.
     if (request.cancel || obstacle !== undefined)

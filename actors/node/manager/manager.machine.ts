@@ -4,6 +4,11 @@ import { type Backoff, backoffMs } from '../../../lib/async.ts';
 import { provided, providedStep } from '../../../supervisors/provided.ts';
 import type { LogMembership } from './log-membership.ts';
 
+// The state machine of a manager. It runs two parts: `server` (the embedded nats-server) and `log` (the manager's work on the state log).
+// A "generation" is one JetStream stream of the state log. The "log membership" names this manager's generation, and says whether the
+// manager is still founding or joining it. To "move" is to restart both parts, usually with a new log membership.
+
+/** The events that the running steps send to the machine. */
 export type ManagerLifeEvent =
   /** nats-server is ready. */
   | { readonly type: 'serverUp' }
@@ -17,6 +22,7 @@ export type ManagerLifeEvent =
   | { readonly type: 'stranded' };
 
 type Part = 'server' | 'log';
+/** The part that has failed, and its error. */
 export interface PartFailure {
   readonly part: Part;
   readonly error: unknown;
@@ -43,13 +49,13 @@ const manager = setup({
   actors: {
     /** Sends the events of the steps. */
     events: fromCallback<ManagerLifeEvent>(() => undefined),
-    /** Requests log membership from other managers. Its completion changes nothing, because the result arrives as `moved`. */
+    /** Requests a log membership from the other managers. The result arrives as the event `moved`, so there is no `onDone`. */
     findLog: providedStep(),
     /** Resolves when the server may start with what is on the disk. */
     checkDisk: providedStep(),
     /** Runs the server. Rejects with the reason when it ends. */
     runServer: providedStep(),
-    /** Connects, makes the log or fetches the state, and loads it. */
+    /** Connects to the server, creates the log or fetches the state from another manager, and loads the state. */
     openLog: providedStep<LogMembership>(),
     /** Resolves when this manager has a whole copy of the log, and is a voter. */
     joinLog: providedStep(),
@@ -181,7 +187,7 @@ const log = manager.createStateConfig({
       },
     },
     resting: { after: { logPause: 'followingLog' } },
-    /** This version cannot run the manager. Its server keeps the log, and its agent the tasks, until another version is installed. */
+    /** This version cannot run the manager. Until another is installed, the server still stores the log and the agent still runs tasks. */
     unsupported: {
       entry: {
         type: 'reportUnsupported',

@@ -44,12 +44,12 @@ export interface ManagerFiles {
   pin(): string;
   /** Reports whether a certificate renewal is in progress. */
   isRenewing(): boolean;
-  /** Keeps the keys under this unlock key from now on, or in the clear. Returns whether anything changed. */
+  /** Encrypts the stored keys with the lock's unlock key, or stores them unencrypted if it has none. Returns whether anything changed. */
   applyLock(lock: KeyLock): boolean;
   /** Stores the seed that signs the bus' user JWTs. Creates the manager's own keys if there are none. */
   takeBusIssuer(seed: string): void;
   journal(generation: number): Journal;
-  /** Begins a new generation from this checkpoint. First removes any journal and store that a crashed attempt has left of it. */
+  /** Begins a new generation from this checkpoint (a state snapshot). First removes the journal and store of a crashed earlier attempt. */
   beginGeneration(generation: number, checkpoint: Checkpoint): Promise<void>;
   /** Begins the journal of a generation with this state; its store stays. */
   beginJournal(generation: number, checkpoint: Checkpoint): Promise<void>;
@@ -77,7 +77,7 @@ export interface ManagerClient {
 export interface OwnServer {
   /** Resolves when it has ended by itself, with the reason. */
   readonly exited: Promise<string>;
-  /** Resolves with the write error after which the server has given up its store. It runs on; only a new start opens the store. */
+  /** Resolves with the write error that made the server close its store. The process keeps running; only a restart reopens the store. */
   readonly storeLost: Promise<string>;
   /** Resolves when the other servers have removed it: its store is no longer of use. */
   readonly removed: Promise<void>;
@@ -100,7 +100,7 @@ export interface ManagerLinks {
   close(): Promise<void>;
 }
 
-/** Requests at the join listener, with the client's proved certificate, DER. All methods throw, or reject with, `Fault`s. */
+/** Handles requests at the join listener. `certificate` is the caller's TLS certificate (DER). All methods fail with `Fault`s. */
 export interface JoinHandler {
   /** Returns the root certificate whose digest is in the join tokens, PEM. The files also have the roots of a rotation. */
   root(): string;

@@ -12,11 +12,12 @@ export type MembershipChange =
   | { readonly kind: 'unlock'; readonly key: string }
   /** `natswarm follow`: the manager archives its diverged state, and adopts that of the others. */
   | { readonly kind: 'follow' }
-  /** The certificate has this role now. */
+  /** The node was promoted or demoted: its renewed certificate has this role. */
   | { readonly kind: 'role'; readonly role: 'manager' | 'worker' }
   /** The machine has other addresses. */
   | { readonly kind: 'move'; readonly addresses: OwnAddresses };
 
+/** The changes that the node requests by itself. All other kinds come from clients. */
 const ownKinds: ReadonlySet<MembershipChange['kind']> = new Set(['role', 'move']);
 
 /** Reports whether one more change may wait. The node's own changes are counted separately, so that clients cannot block them. */
@@ -37,7 +38,7 @@ export interface MembershipFacts {
   readonly isLocked: boolean;
   /** Whether the node is connected to the bus of a manager. */
   readonly isConnected: boolean;
-  /** What the cluster would lose with this manager, with Docker's text. */
+  /** Docker's error text for a manager that leaves without `--force`. It says what the cluster would lose. */
   readonly leaveWarning: string;
 }
 
@@ -111,6 +112,7 @@ export function courseOf(
   }
 }
 
+/** Decides how a change is handled on a node that is not in a swarm. */
 function courseOutside({ kind }: MembershipChange, isJoining: boolean): Course {
   switch (kind) {
     case 'init':

@@ -14,7 +14,11 @@ import {
 import { initialStatus, type NodeStatus, nextStatus, type PartEvent } from './status.ts';
 import { dockerTexts } from './swarm-texts.ts';
 
-/** A change, and the number under which its result is reported; absent if no caller waits for it. */
+// The state machine that queues changes of this node's swarm membership (init, join, leave, unlock and so on) and runs them one at a time.
+// A change's "course" is how it is handled: the name of the state that carries it out, 'nothing', or the `Fault` that refuses it.
+// The "facts" are what decides the course, such as the identity on the disk. The "parts" are the node's agent, manager and their helpers.
+
+/** A requested change. Its result is reported under `id`, which is absent if no caller waits for the result. */
 export interface RequestedChange {
   readonly change: MembershipChange;
   readonly id?: number | undefined;
@@ -175,8 +179,8 @@ const replacing = membership.createStateConfig({ ...changing, tags: 'replacing' 
 
 /**
  * This node's membership in a swarm. Changes are made one at a time, in the order of their requests; a join that takes too
- * long continues in the background, and can be left. What the node is after a change follows from its disk: a change that
- * fails leaves it as it was, or as far as it came.
+ * long continues in the background, where a leave can cancel it. After each change the next state is chosen from what is on the disk,
+ * so a failed change leaves the node either unchanged or with the steps that were completed.
  */
 export const membershipMachine = membership.createMachine({
   id: 'membership',
@@ -276,6 +280,7 @@ export const membershipMachine = membership.createMachine({
             },
           },
         },
+        /** The client has got a timeout, but the join continues. A leave cancels the join; other changes are refused or have no effect. */
         background: {
           always: [
             {
@@ -302,6 +307,7 @@ export interface MembershipPorts {
   readonly report: (end: ChangeEnd) => void;
 }
 
+/** Returns the membership machine, wired to the node's real steps. */
 export const provideMembership = ({ steps, facts, report }: MembershipPorts) =>
   membershipMachine.provide({
     actors: {

@@ -6,7 +6,7 @@ export type PartId = 'bus-server' | 'bus-auth' | 'manager' | 'join-listener' | '
 
 /** Sent by the node's parts to the membership's machine. */
 export type PartEvent =
-  /** Parts begin, or the place in the log has changed. */
+  /** The node's parts are starting with this identity, or the manager's membership in the state log has changed. */
   | { readonly type: 'part.placed'; readonly identity: NodeIdentity }
   /** All parts are about to end. */
   | { readonly type: 'part.removed' }
@@ -75,6 +75,7 @@ export function arrivalWarning(
 export const hasManagerFailed = ({ failures }: NodeStatus): boolean =>
   failures['bus-server'] !== undefined || failures.manager !== undefined;
 
+/** Applies a part's event to the status. Clears `isArriving` as soon as the join is complete. */
 export function nextStatus(status: NodeStatus, event: PartEvent): NodeStatus {
   const next = { ...status, ...changeOf(status, event) };
   return next.isArriving && hasArrived(next) ? { ...next, isArriving: false } : next;

@@ -106,6 +106,7 @@ export class NodeSteps implements MembershipSteps {
     return next.nodeId;
   }
 
+  /** Runs `docker swarm join`: requests a certificate from the managers, then stores it and starts the parts unless `scope` has ended. */
   async join(uncheckedRequest: JoinRequest, scope: AbortSignal): Promise<void> {
     const { clock, entrances } = this.#options.ports;
     const request = checkedJoin(uncheckedRequest);
@@ -136,6 +137,7 @@ export class NodeSteps implements MembershipSteps {
     this.#begin({ nodeId, clusterId, ...addresses, ...placeFor(role) });
   }
 
+  /** Runs `docker swarm join` on a worker that is already a member but cannot connect: gets a new certificate and restarts the agent. */
   async rejoin(uncheckedRequest: JoinRequest): Promise<void> {
     const { ports, parts } = this.#options;
     const request = checkedJoin(uncheckedRequest);
@@ -224,7 +226,7 @@ export class NodeSteps implements MembershipSteps {
   }
 }
 
-/** Returns the initial log membership for a role. A worker has none, and a new manager requests one from the others. */
+/** Returns the initial state log membership for a role. Generation 0 means none: a worker needs none, and a new manager must request it. */
 function placeFor(role: NodeRole): Pick<NodeIdentity, 'role' | 'generation' | 'form' | 'joining'> {
   if (role === 'worker') return { role, generation: 0 };
   return { role, generation: 0, form: 'several', joining: true };

@@ -22,6 +22,8 @@ import { resyncMessage, divergenceMessage, type StartHold } from './starts.ts';
 // has seen. A starting manager sends its own starts to the others, which compare them with their marks.
 // In messages, `kept` is the last record in a journal, and `older` is the reason why a disk counts as rolled back. A "hold" is a stored
 // verdict that keeps the server from starting.
+// The "journal" is a manager's own copy of the state, and the "store" is nats-server's copy of the log. A disk is `fresh` if it has no
+// earlier start or no store. A `contradiction` means that the journal has diverged from the log, which an operator must resolve.
 
 /** What a manager needs to respond to another one that is about to start its server. */
 export interface StartHandlerPorts {
@@ -66,6 +68,7 @@ export async function handleStart(
   return { ...baseResponse, log: check === 'agrees' ? true : check.contradiction };
 }
 
+/** What a starting manager needs to query the other managers. `T` identifies another manager. */
 export interface StartQueryPorts<T> {
   readonly others: () => readonly T[];
   readonly announcement: (other: T) => StartCheckRequest;
@@ -83,6 +86,7 @@ export interface StartQueryPorts<T> {
   readonly renumber: (above: number) => Promise<void>;
   readonly clock: Clock;
 }
+/** The result of the start check: the server may start (`go`), the journal has diverged, or the disk was rolled back. */
 export type StartVerdict =
   /** `sure`: a manager that knows the log's end has confirmed that the journal is on it. */
   | { readonly kind: 'go'; readonly sure: boolean }
@@ -90,10 +94,18 @@ export type StartVerdict =
   /** This disk was rolled back. `managers` is the highest number of managers that any response has reported. */
   | { readonly kind: 'older'; readonly why: string; readonly managers: number };
 
-/** Times, ms: for one response; for the whole wait for managers that are stopping their servers, or for any at all; between rounds. */
+/** Times, ms. `response`: the timeout of one round of requests. `whole`: the limit for all rounds. `again`: the pause between rounds. */
 const timesMs = { response: 2_000, whole: 15_000, again: 300 } as const;
 
-/** Queries the other managers about the data on this disk. Those that do not reply are ignored, because the majority must continue. */
+/**
+ * Asks the other managers whether this disk may be used. Managers that do not respond are ignored, because the majority must continue.
+ * After each round of requests:
+ * - If a response reports a rollback or a contradiction, that verdict is returned.
+ * - If this disk is fresh and the others have seen starts of an earlier disk, this start is renumbered (once), and the round is repeated.
+ * - If another manager is still stopping its rolled-back server, or this manager has no state and nobody has responded, the round is
+ * repeated until `timesMs.whole` has passed.
+ * - Otherwise the verdict is `go`.
+ */
 export async function queryOthers<T>(
   ports: StartQueryPorts<T>,
   scope: AbortSignal,
@@ -136,7 +148,7 @@ function verdictOf(responses: readonly StartCheckResponse[]): StartVerdict {
   return { kind: 'go', sure: responses.some(({ log }) => log === true) };
 }
 
-/** Queries all other managers once. A confirmation by one that knows the log's end ends the wait, as it covers all that others saw. */
+/** Queries all other managers once. Stops waiting when a manager confirms the journal against the log, which covers all that others saw. */
 async function queryAll<T>(
   { announcement, send, clock }: StartQueryPorts<T>,
   others: readonly T[],

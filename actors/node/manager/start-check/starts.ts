@@ -12,6 +12,7 @@ import { Queue, Rounds } from '../../../../lib/async.ts';
 // and a "mark" is the latest start and record that is known of another manager. A "hold" prevents the server from starting.
 // Starts are stored twice: inside the JetStream store, and in the start file beside it.
 
+/** The marks of the other managers, by node ID. */
 export type SeenMarks = ReadonlyMap<string, DiskMark>;
 
 export interface SeenDisksFile {
@@ -62,7 +63,7 @@ export class SeenDisks {
     if (remaining.length < this.#seen.size) this.#seen = new Map(remaining);
   }
 
-  /** Drops all marks: they came with a state that is no longer used, and may belong to no history. */
+  /** Drops all marks, also on the disk. They came with a state that is no longer used, so they may not match the cluster's history. */
   forget(): Promise<void> {
     this.#seen = new Map();
     return this.flush();
@@ -83,10 +84,10 @@ export class SeenDisks {
 
 /** Why a manager's server must not be started with what is on its disk. */
 export interface StartHold {
-  /** Others have seen more of this disk; or its journal and the log contradict each other, and somebody must decide. */
+  /** `older`: the disk was rolled back. `contradiction`: the manager's journal has diverged from the log, and an operator must decide. */
   readonly kind: 'older' | 'contradiction';
   readonly why: string;
-  /** The highest number of managers that any of them knows of. */
+  /** The highest manager count that this manager or a responding manager knows of. */
   readonly managers?: number;
 }
 /** A state that was archived instead of being used: the reason, and its directory. */
@@ -100,6 +101,7 @@ export const divergenceMessage = (why: string): string =>
   `This manager's state has diverged from the other managers: ${why}. ` +
   'It stays inactive until you run one of these on its host: "natswarm follow" to archive its state and adopt theirs, ' +
   'or "docker swarm init --force-new-cluster" to recover the swarm from its state.';
+/** Returns the message for users about a manager whose state was archived. */
 export const archivedMessage = ({ why, dir }: ArchivedState): string =>
   `This manager's local state was archived: ${why}. It was moved to ${dir} in the state directory.`;
 export const resyncMessage =
@@ -119,11 +121,12 @@ export interface StartFile {
   /** Set after the state was archived ("set aside"), until the manager has the cluster's state again. */
   readonly aside?: ArchivedState | undefined;
 }
+/** The latest start and its step, as recorded inside the JetStream store. */
 export type StartInStore = Start & { readonly step: number };
 
 /**
- * Returns the start file for a manager that becomes a worker. The count is kept, so that its numbers continue after a promotion. An
- * earlier announcement may reach another manager only then, and must not appear newer than the new disk.
+ * Returns the start file for a manager that becomes a worker. The count is kept, so that start numbers continue after a later promotion.
+ * A delayed announcement of an old start may reach another manager after that promotion, and must not look newer than the new disk.
  */
 export const startFileAfterDemotion = ({ count }: StartFile): StartFile => ({
   starts: [],
@@ -192,7 +195,7 @@ export class Starts {
     });
   }
 
-  /** Advances the step counter, so that earlier copies of the store count as stale. Called after it changed, or its server exited. */
+  /** Advances the step counter, so that earlier copies of the store count as stale. Called after the store changed or its server exited. */
   step(generation: number): Promise<void> {
     return this.#change(async (startFile) => {
       const start = startFile.starts.at(-1);
@@ -202,7 +205,7 @@ export class Starts {
     });
   }
 
-  /** Prevents the start of the server until the hold is removed. */
+  /** Stores a hold, which prevents the server from starting. Passing undefined removes the hold. */
   setHold(hold: StartHold | undefined): Promise<void> {
     return this.#change((startFile) => this.#writeStartFile({ ...startFile, hold }));
   }

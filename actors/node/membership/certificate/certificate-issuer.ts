@@ -12,7 +12,7 @@ import type { Clock } from '../../../../lib/clock.ts';
 import type { Manager } from '../../../manager/manager.ts';
 import type { Issued, JoinBody, RejoinBody } from './issued.ts';
 
-/** A node's public key as commands have it. */
+/** A node's public key, in the form that commands to the leader carry. */
 export interface NodeKey {
   /** Base64 of its DER. */
   readonly key: string;
@@ -51,7 +51,7 @@ export interface CertificateIssuerOptions {
   readonly turn: (perS: number) => Promise<void>;
 }
 
-/** Joins within this time share one record, ms: a record costs more than the rest of a join. */
+/** Joins within this time are committed in one log record, ms. Writing a record costs more than the rest of a join. */
 const gatherMs = 20;
 
 /**
@@ -71,6 +71,7 @@ export class CertificateIssuer {
     this.#options = options;
   }
 
+  /** Admits a new node that has a join token. `peer` is the IP address of its connection, used if the node advertises no address. */
   async admit(body: JoinBody, peer: string): Promise<Issued> {
     const { tools, turn } = this.#options;
     const manager = this.#options.manager();
@@ -99,6 +100,7 @@ export class CertificateIssuer {
     return withRootsAndManagers(manager, { nodeId, clusterId: cluster.id, role, certificate });
   }
 
+  /** Renews a member's certificate. `request` is the signing request (PEM), and `certificate` is the member's current one (DER). */
   async renew(request: string, certificate: Uint8Array): Promise<Issued> {
     const { tools } = this.#options;
     const manager = this.#options.manager();
@@ -112,7 +114,11 @@ export class CertificateIssuer {
     );
   }
 
-  /** Readmits a member whose certificate is not accepted. It needs a token for its role, and a proof by a key that was certified for it. */
+  /**
+   * Readmits a member whose certificate is no longer accepted. The member needs a join token for its role, and a signature (`proof`) made
+   * with a key that was once certified for it.
+   * @param channel identifies the TLS connection. The proof covers it, so that the proof cannot be replayed on another connection.
+   */
   async rejoin(body: RejoinBody, channel: string): Promise<Issued> {
     const { tools } = this.#options;
     const manager = this.#options.manager();

@@ -12,7 +12,7 @@ import type { StartCheck } from '../../manager/start-check/start-check.ts';
 import { CertificateIssuer, type CertificateTools } from '../certificate/certificate-issuer.ts';
 import { joinPace } from './join-pace.ts';
 
-/** A node with a manager's certificate, and the pin of the key that its connection has proved. */
+/** A node with a manager's certificate. `pin` is the digest of the public key that its TLS connection has proved. */
 interface Requester {
   readonly nodeId: string;
   readonly pin: string;
@@ -61,8 +61,9 @@ export class ManagerJoinHandler implements JoinHandler {
 
   /**
    * Returns what another manager needs to join the current log. It works without a leader, so that a manager that was down can find the
-   * log. A manager gets an offer until the leader has removed it. A key that the state has lost is accepted, because the other managers
-   * may need its server for the majority that records the key.
+   * log. A manager gets an offer until the leader has removed it.
+   * If the state does not list the requester's key, this method also stores the key as trusted. Recording the key in the state needs a
+   * majority, and that majority may need the requester's nats-server.
    */
   offer(certificate: Uint8Array): LogOffer {
     const { manager, node, nodeId, pin } = this.#member(certificate);
@@ -71,8 +72,10 @@ export class ManagerJoinHandler implements JoinHandler {
     return logOffer(manager.view(), manager.generation);
   }
 
+  /** Records another manager's addresses in the state, and its key if that is new. */
   async enroll(certificate: Uint8Array, announcement: ManagerReport): Promise<void> {
     const { manager, node, nodeId, pin } = this.#member(certificate);
+    // `#member` has checked the current role. `spec.Role` is the desired role, which differs while a demotion is pending.
     if (node.spec.Role !== 'manager') throw notManager(nodeId);
     // a manager that was removed and promoted again may still have its previous key
     if (node.pins?.includes(pin) !== true) await manager.command('node.pin', { nodeId, pin });
