@@ -12,7 +12,9 @@ import { refusalBody } from './wire-fault.ts';
 
 /*
  * Messages about network tables. The leader replicates each overlay network's table to the nodes on that network. Rows are hashed
- * into buckets, so that a node can request only those that differ. The leader uses one subject, so that a node receives all in order.
+ * into buckets, so that a node can request only the buckets that differ. The leader sends all of a node's updates on one subject, so that
+ * they arrive in order. A table's version, `index`, is the number of a record in the state log. "Packed" means encoded by `packRows`.
+ * Each `…From` function made by `reader` parses a message body, and returns undefined if the body does not match the schema.
  */
 
 const id = name(limits.descriptionNameMax);
@@ -54,7 +56,10 @@ export const networkUpdateFrom = reader(networkUpdate);
 type WithoutTerm<T> = T extends LeaderTerm ? Omit<T, keyof LeaderTerm> : never;
 export type TableUpdate = WithoutTerm<NetworkUpdate>;
 
-/** `{}` requests the node's networks. With bucket digests, it requests the differences in one table; with an empty list, all of it. */
+/**
+ * A node's request to the leader. `{}` requests the list of the node's networks. `networkId` with the `digests` of the node's buckets
+ * requests the buckets that differ. `networkId` with empty `digests` requests the whole table.
+ */
 const tablesRequest = v.object({
   networkId: v.exactOptional(id),
   digests: v.exactOptional(listWithin(count, bucketsOfTable)),
@@ -62,7 +67,7 @@ const tablesRequest = v.object({
 export type TablesRequest = Readonly<v.InferOutput<typeof tablesRequest>>;
 export const tablesRequestFrom = reader(tablesRequest);
 
-/** The node has applied the table of this record. */
+/** A node's confirmation that it has applied a network's table at version `index`. */
 const tableApplied = v.object({ networkId: id, index: count });
 export type TableApplied = Readonly<v.InferOutput<typeof tableApplied>>;
 export const tableAppliedFrom = reader(tableApplied);

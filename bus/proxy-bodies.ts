@@ -5,7 +5,11 @@ import { type ResponseProbe, responseStates } from '../domain/model/sockets.ts';
 import { refusalBody } from './wire-fault.ts';
 import { count, countWithin, cutLine, listOf, listWithin, reader, shortText } from './wire.ts';
 
-/* Schemas of the messages between the leader and the nodes for the HTTPS proxy. A site is a host name that the proxy serves. */
+/*
+ * Schemas of the messages between the leader and the nodes for the HTTPS proxy. A site is a host name that the proxy serves.
+ * Each `…From` function parses a message body, and returns undefined on a mismatch. That tells apart the messages that share a subject:
+ * `SitesRequest` uses the agent's subject `sites`, and `ServeRequest` (a task starts or stops serving) uses the subject `serve`.
+ */
 
 /** A node's request for site changes after `version`. Versions are valid within one `feed`, which changes with the leader. */
 const sitesRequest = v.object({ feed: shortText(100), version: count });
@@ -60,7 +64,10 @@ const socketsReport = v.object({
     exposed: ports,
     /** True if the ports have been unchanged for so long that the application has probably finished starting. */
     isSettled: v.exactOptional(v.boolean()),
-    /** The result of the HTTP probe of each port. */
+    /**
+     * The result of the HTTP probe of each port. `state` is `awaited` before the port's first response, and `given` after it.
+     * `isServerUp`: the HTTP server responds, but the application behind it does not respond. `isNew`: the probe has no result yet.
+     */
     responses: v.exactOptional(
       listWithin(
         v.object({
@@ -78,8 +85,11 @@ const socketsReport = v.object({
 export const socketsReportFrom = reader(socketsReport);
 
 /**
- * Parses the leader's response to a sockets report, or its refusal. `isReady` means that the task listens on the ports of all its routes.
- * `mustWait` means that it must not be reported as running yet, because a rollout would continue. `probes` are the requests to send it.
+ * Parses the leader's response to a sockets report, or its refusal.
+ * - `isReady`: the task listens on the ports of all its routes.
+ * - `mustWait`: the node must not report the task as running yet, because that report would let a rollout continue.
+ * - `probes`: the HTTP probes that the node should send to the task.
+ * - `hasSuccessor`: an update depends on whether the task still fails to respond.
  */
 export const socketsReplyFrom = reader(
   v.union([
@@ -112,11 +122,15 @@ export const drainReplyFrom = reader(
   ]),
 );
 
-/** A request that a proxy probe a task's port on the sender's behalf. It shares the subject of `ServeRequest`. */
+/**
+ * A node's request that a proxy probe a task's port on the node's behalf. It shares the subject of `ServeRequest`. With `isMalformed`,
+ * the probe is an invalid HTTP request, which the task's HTTP server refuses even while the application does not respond.
+ */
 const relayRequest = v.object({ taskId: shortText(100), port, isMalformed: v.boolean() });
 export type RelayRequest = Readonly<v.InferOutput<typeof relayRequest>>;
 export const relayRequestFrom = reader(relayRequest);
 
+/** Parses the result of a probe that a `RelayRequest` has asked for. */
 export const relayReplyFrom = reader(
   v.object({ ok: v.literal(true), isSilent: v.boolean(), isClosed: flag }),
 );

@@ -19,6 +19,8 @@ import { withTunnel } from './tunnel.ts';
 import { VersionCheck } from './version-check.ts';
 
 // The CLI's HTTP requests to a daemon, with timeouts, the version check, and errors that suggest a remedy.
+// `openRequest` returns a response stream, `requestHost` a complete response of any status, and `requestJson` the parsed body of a
+// success. `requestDaemon` first finds the daemon from the `--host` flag, and skips the version check.
 
 /** Deadline of a request without its own signal, ms. Pruning images can take minutes. */
 const deadlineMs = 600_000;
@@ -34,11 +36,13 @@ export interface DaemonRequest {
   readonly signal?: AbortSignal;
 }
 
+/** Returns the host for a daemon at a local Unix socket. */
 export const socketHost = (path: string): DaemonHost => ({
   url: `unix://${path}`,
   from: 'its socket',
 });
 
+/** Returns the host for a Docker Engine at a local Unix socket. */
 export const engineHost = (path: string): DaemonHost => ({ ...socketHost(path), isEngine: true });
 
 /** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
@@ -122,7 +126,7 @@ const sendUntil = (
 
 const isRead = ({ method }: DaemonRequest): boolean => ['GET', 'HEAD'].includes(method);
 
-/** Runs a request under the host's version check, if it has one. */
+/** Runs a request under the host's version check, if any. A read is sent in parallel with the check; a change waits for the check. */
 function runVersionChecked<T>(
   host: DaemonHost,
   daemonRequest: DaemonRequest,
@@ -194,6 +198,7 @@ export const requestHost = (
 ): Promise<DaemonResponse> =>
   runVersionChecked(host, daemonRequest, () => exchange(host, daemonRequest));
 
+/** Sends a request and reads the whole response. If a change fails over SSH, the error warns that the change may have been applied. */
 function exchange(host: DaemonHost, daemonRequest: DaemonRequest): Promise<DaemonResponse> {
   const { signal = timeoutSignal(deadlineMs) } = daemonRequest;
   return whileResponsive(host, async (end) => {
@@ -291,6 +296,7 @@ const unsupportedRouteMessage = ({ url, from }: DaemonHost): string =>
   `the daemon at ${url} (${from}) does not support this: it is a Docker Engine without natswarm, or an older natswarm; ` +
   'select another daemon with --host, or run "natswarm node upgrade"';
 
+/** Returns the `message` of a JSON error response, or the start of the body if it is not JSON. */
 export function messageIn(body: Buffer): string {
   try {
     return (JSON.parse(body.toString()) as { message: string }).message;

@@ -20,7 +20,7 @@ export interface ClusterOptions {
   /** Address that the route port listens on. */
   readonly host: string;
   readonly port: number;
-  /** `host:port` of the other managers' route ports; this server's own is not among them. */
+  /** `host:port` of the other managers' route ports. This server's address is not in the list. */
   readonly routes: readonly string[];
   /** The `publicKeyPin` of every manager's certificate, including this one's. During a key change, both keys are listed. */
   readonly pinnedCerts: readonly string[];
@@ -28,7 +28,7 @@ export interface ClusterOptions {
 
 export interface WebSocketOptions {
   readonly port: number;
-  /** Files of a certificate that browsers trust; absent: the server's own, which a proxy in front may trust. */
+  /** The files of a certificate that browsers trust. Defaults to the server's certificate, which a reverse proxy in front may trust. */
   readonly tls?: { readonly cert: string; readonly key: string };
 }
 
@@ -63,9 +63,9 @@ const storeKeyMark = '@store-key@';
  */
 const storeBytesMax = 2 ** 40;
 
-/** A route that is silent for three of these is closed; raft notices a lost peer earlier. */
+/** A route (a connection between two managers' servers) is closed after three silent ping intervals. Raft notices a lost peer earlier. */
 const routePing = { interval: '2s', outstandingMax: 2 } as const;
-/** The DNS name in the certificates of servers; only the CA issues it. */
+/** The user name on routes. `verify_and_map` matches it with the DNS name in a manager's certificate, which only the CA can issue. */
 const routeUser = roleUnits.manager;
 
 /**
@@ -110,7 +110,7 @@ export function serverConfig(options: ConfigOptions): string {
       },
       [accounts.log]: { jetstream: 'enabled', users: [{ nkey: users.log }] },
       [accounts.system]: { users: [{ nkey: users.system }] },
-      // separate, so that its messages can only come from the server
+      // The auth callout has a separate account, so that callout requests can only come from the server.
       [accounts.auth]: { users: [{ nkey: users.auth }] },
     },
     system_account: accounts.system,

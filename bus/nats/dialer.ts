@@ -27,7 +27,7 @@ export interface DialOptions {
   readonly tls: () => BusTls;
   /** One of the users that a daemon has on its own server; without it the certificate identifies the node. */
   readonly user?: NKey;
-  /** Responses arrive on subjects below it; a node may use only its own. */
+  /** The subject prefix under which responses arrive. A node may use only the prefix that contains its node ID. */
   readonly inboxPrefix?: string;
   /**
    * The servers are on other machines, which may be off. Each attempt then first finds a server that sends its greeting, the `INFO` line
@@ -46,12 +46,12 @@ const serverName = 'swarm-manager';
 const localTimeoutMs = 10_000;
 /** How often an error is reported while no server responds. */
 const reportEveryMs = 10_000;
-/** A silent loss of the server is noticed after at most three of these. */
+/** A silent loss of the server is noticed after at most three ping intervals. */
 const pingIntervalMs = 5_000;
 
 /**
- * Makes connections, one server after the other until one succeeds. The client library's own reconnecting is not used: an
- * attempt whose socket was closed would wait for its timeout, without the reason.
+ * Connects to the bus, trying one server after the other until an attempt succeeds. The client library's automatic reconnect is not
+ * used: if the socket of an attempt was closed, the library would wait for the attempt's timeout and would not report the reason.
  */
 export class Dialer {
   readonly #options: DialOptions;
@@ -87,7 +87,10 @@ export class Dialer {
     if (index >= 0) this.#next = index;
   }
 
-  /** Retries until it is connected, and rejects only with the signal's reason. Set `pauseFirst` if others lost their connection too. */
+  /**
+   * Retries until it is connected, and rejects only with the signal's reason.
+   * @param pauseFirst Pauses before the first attempt. Set it if other nodes lost their connections too, so that the attempts spread out.
+   */
   async connect(signal: AbortSignal, pauseFirst: boolean): Promise<NatsConnection> {
     if (pauseFirst) await pause(systemClock, this.#pace.next(), signal);
     else this.#pace.start();
@@ -120,7 +123,10 @@ export class Dialer {
     return this.#options.isRemote === true;
   }
 
-  /** Returns the next server in round-robin order or, for remote servers, the first one that sends its greeting. */
+  /**
+   * Chooses the server for the next attempt, and advances the round-robin position. A local dialer takes the next server in turn.
+   * A remote dialer waits until any server sends its greeting, and reports an error every `reportEveryMs` while no server does.
+   */
   async #choose(signal: AbortSignal): Promise<string | undefined> {
     const turn = this.#next++;
     const inTurn = (): readonly string[] => {
@@ -273,8 +279,9 @@ export function coalesceWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write
 /** Pause before an attempt to connect, ms: at least `waitMs`, and a random part of the spread. */
 const waitMs = 50;
 /**
- * Spread by the number of consecutive slow attempts. A quick failure costs nothing: no server listens there. A slow one means
- * overload, and retrying sooner would make it permanent: thousands of nodes would time out repeatedly.
+ * The range of the random pause, indexed by the number of consecutive slow attempts (longer than `slowMs`). A quick failure needs no
+ * backoff, as it only means that no server listens there. A slow failure means that the server is overloaded. Retrying sooner would
+ * make the overload permanent: thousands of nodes would time out repeatedly.
  */
 const spreadMs = searchMs.connectSpread;
 const slowMs = 1_000;
@@ -282,6 +289,7 @@ const slowMs = 1_000;
 const ownWaitMs = 10;
 
 /**
+ * Who is connecting: a `daemon` to its own nats-server, the agent of a `manager`, or the agent of a `worker`.
  * Only workers back off. During an election the auth callout is not served and attempts time out; a backoff of a manager's
  * agent would then delay its join, and managers are too few to overload a server.
  */
@@ -306,7 +314,7 @@ export class DialPace {
     this.#random = random;
   }
 
-  /** Called when an attempt is due; returns how long to wait before it, ms. */
+  /** Returns how long to wait before the next attempt, ms. It also updates the backoff, and records when that attempt will start. */
   next(): number {
     const now = this.#now();
     const isSlow = this.#dialledAt !== undefined && now - this.#dialledAt > slowMs;

@@ -25,7 +25,7 @@ export class NatsLink {
   readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #interests = new Set<Interest>();
   #connection: NatsConnection | undefined;
-  /** True if the last connection was closed for being silent while a server responded on a new one. */
+  /** True if the last connection was closed because it was silent while a server greeted a new connection. The reconnect does not pause. */
   #wasMute = false;
 
   constructor(connection: NatsConnection, dialer: Dialer, onError: (error: Error) => void) {
@@ -61,7 +61,7 @@ export class NatsLink {
     };
   }
 
-  /** Returns one response. Rejects with `BusError`; at once without a connection or when it is lost. */
+  /** Sends a request and returns the response. Rejects with `BusError`, without waiting if the connection is missing or gets lost. */
   async request(
     subject: string,
     data: Uint8Array,
@@ -105,7 +105,7 @@ export class NatsLink {
     this.#dialer.setServers(servers);
   }
 
-  /** Closes the connection; the next one follows by itself. */
+  /** Closes the current connection. The link then reconnects automatically. */
   async reconnect(): Promise<void> {
     await this.#connection?.close();
   }
@@ -146,6 +146,7 @@ export class NatsLink {
     for (const interest of this.#interests) subscribeOn(interest, connection);
   }
 
+  /** Closes the connection if it falls silent while a server still greets new connections. The reconnect then starts with that server. */
   async #watch(connection: NatsConnection): Promise<void> {
     await watchForSilence(
       connection,
@@ -178,7 +179,7 @@ function subscribeOn(interest: Interest, connection: NatsConnection): void {
   });
 }
 
-/** Tries until the first connection is made; later ones follow by themselves. Rejects with the signal's reason only. */
+/** Retries until the first connection is made, and returns a link that reconnects automatically. Rejects only with the signal's reason. */
 export async function connectLink(
   options: DialOptions,
   onError: (error: Error) => void,

@@ -12,11 +12,18 @@ import {
   unsettledReason,
 } from './membership.ts';
 
+/*
+ * JetStream has two raft groups here. The "meta" group consists of all managers' nats-servers. The "stream" group consists of the
+ * servers that hold a replica of the state log. In `ClusterHealth`, `streamReplicas` is what the log's leader knows of its followers,
+ * while `copies` is what each server reports about its own replica. A server has a `name`, and a raft `peer` ID derived from the name.
+ */
+
 export interface LogGroupOptions {
   readonly stateLog: NatsLog;
   /** Links of the account `log` and of the system account. */
   readonly link: NatsLink;
   readonly system: NatsLink;
+  /** Returns how many servers are expected to respond to a health query. */
   readonly servers: () => number;
 }
 
@@ -95,7 +102,6 @@ function surveyOf(health: ClusterHealth): LogSurvey {
   if (health.metaLeader === undefined)
     throw new BusError('no-responder', 'the JetStream cluster has no leader');
   // `unsettled` is why the membership must not be changed now. `unsettledUp` is the same check for only the servers that respond.
-  // The "meta" fields describe JetStream's own raft group of all servers, and the "stream" fields the state log's group.
   const unsettled = unsettledReason(health, health.metaSize, lagMax);
   const up = withoutUnresponsive(health);
   const unsettledUp = unsettledReason(up, up.metaSize, lagMax);
@@ -136,7 +142,12 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
   return isCaughtUp && hasAll ? 'current' : 'behind';
 }
 
-/** Returns the sequence of the last record in a server's replica, 0 if the replica is stuck without a report, or undefined if unknown. */
+/**
+ * Returns the sequence number of the last record in a server's replica:
+ * - the number that the server has reported;
+ * - without such a report, 0 if the replica is stuck: it lags, and its server either responds or has been silent for `silentNs`;
+ * - otherwise undefined, for unknown.
+ */
 function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
   const serverCopy = health.copies.find(({ server }) => server === name);
   if (serverCopy !== undefined) return serverCopy.last;

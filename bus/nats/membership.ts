@@ -22,7 +22,7 @@ export interface Copy {
 }
 
 export interface ClusterHealth {
-  /** Undefined if there is none, or if the servers disagree. */
+  /** The server name of the meta group's leader. Undefined if there is no leader, or if the servers disagree. */
   readonly metaLeader: string | undefined;
   /** Members of the meta group, its leader counted; 0 without a leader. */
   readonly metaSize: number;
@@ -36,9 +36,9 @@ export interface ClusterHealth {
   readonly streamReplicas: readonly RaftMember[];
   /** True while JetStream is moving the log to another set of replicas. */
   readonly isMigrating: boolean;
-  /** The copies of all servers that have one. */
+  /** What each responding server reports about its own replica of the log. `streamReplicas` is the leader's view of the replicas. */
   readonly copies: readonly Copy[];
-  /** Names of the servers that have responded: the others may still show a disconnected server as online. */
+  /** Names of the servers that responded to the query. `offline` is less reliable: a disconnected server may still be shown as online. */
   readonly responded: readonly string[];
 }
 
@@ -191,9 +191,10 @@ interface ApiError {
 const notMember = 10_044;
 
 /**
- * Removes a server from JetStream's group, alive or not; a replica of the log on it moves to another server, if there is one.
- * Returns false if it was not a member. Its name identifies it, and must never be reused. Rejects with `BusError`:
- * `refused` during another change, `no-responder` or `timeout` without a leader, and then it may still happen.
+ * Removes a server from the meta group, whether it is alive or not. Its replica of the log moves to another server, if there is one.
+ * Returns false if the server was not a member. JetStream identifies a server by its name, so a removed name must never be reused.
+ * Rejects with `BusError`: `refused` during another membership change, and `no-responder` or `timeout` while there is no leader.
+ * After `no-responder` or `timeout`, the removal may still take effect.
  * @param system link of the system account
  * @param peerId identifies the server instead of its name, which a leader does not know until it has seen the server
  */

@@ -23,14 +23,15 @@ interface Connected {
 const nodesKnownMax = 65_536;
 
 /**
- * Limits the connections of each worker and client to the server that `system` is connected to. The oldest are closed,
- * since a node that has returned may have half-open ones. New connections are counted, and the server's list is read only when
- * a node may have too many.
+ * Limits how many connections each worker and bus client has to the server that `system` is connected to. Below, `node` and `user` both
+ * mean the NATS user name of such a worker or client. The oldest connections are closed, since a node that has reconnected may have left
+ * half-open connections behind. Connect events are counted, and the server's list is read only when that count exceeds the limit.
  */
 export class NodeConnections {
   readonly #options: NodeConnectionsOptions;
-  /** Upper bound of a node's connections: those in the last list, and new ones since. */
+  /** An upper bound of each node's connections: the number in the server's last list, plus the connections opened since. */
   readonly #counts = new Map<string, number>();
+  /** The nodes for which `#enforceLimit` is running. */
   readonly #checking = new Set<string>();
 
   constructor(options: NodeConnectionsOptions) {
@@ -66,7 +67,7 @@ export class NodeConnections {
         // From here on, the counter collects the connections that open while the server is queried. They are added to the result.
         this.#counts.set(node, 0);
         const left = await this.#closeOldest(node).catch(() => undefined);
-        // without a response the node's next connection tries again
+        // If the server did not respond, assume that the node is at its limit, so that its next connection triggers another check.
         this.#counts.set(node, (left ?? limits.busConnectionsPerNodeMax) + this.#count(node));
         if (left === undefined) break;
       }

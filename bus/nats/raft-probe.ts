@@ -1,6 +1,7 @@
 /**
- * The part of JetStream's raft that natswarm uses: how a candidate requests votes, and when one request with an empty log makes
- * the survivors elect a new leader sooner. Pure; `accelerator.ts` sends and waits.
+ * Speeds up JetStream's raft election after a leader is lost. natswarm poses as a candidate with an empty log, and sends the surviving
+ * servers a vote request with a higher term, called a "poke". The poke cannot win, but it makes the survivors start an election sooner.
+ * This file has the wire format and the decision when to poke, as pure functions. `accelerator.ts` sends the requests and waits.
  */
 
 export interface VoteResponse {
@@ -44,12 +45,13 @@ const knownFlags = 3;
 /** Terms grow by one with each election; larger ones are corrupt. */
 const termMax = 2n ** 48n;
 
-/** How long survivors may take to agree once one campaigns (their spread is 100 ms to 800 ms), and to begin. */
+/** How long the survivors may take to elect a leader once one of them campaigns. Their random delays range from 100 ms to 800 ms. */
 const agreeMs = 300;
+/** How long after a poke the survivors may take to begin a campaign. */
 const campaignMs = 1_000;
 /** A disk that blocks its server for longer has stalled. */
 const busyMs = 1_000;
-/** A single peer cannot elect a leader, and a group of two has no majority without the other. */
+/** The fewest responding peers for a poke. A single survivor cannot elect a leader, even in a group of two servers. */
 const responsesMin = 2;
 
 /**
@@ -75,9 +77,14 @@ export function decodeVoteResponse(data: Uint8Array): VoteResponse | undefined {
 }
 
 /**
- * Decides what to do about a group whose commits have stalled. A poke is a request with the highest term + 1: no peer can vote
- * for it, but survivors with the newer log campaign soon after. Another one follows when a campaign failed, or none began;
- * never while a leader responds, or a server may be storing a record or a vote.
+ * Decides whether to poke a raft group whose commits have stalled. It waits instead, for the first of these reasons that applies:
+ * - `unknown form`: a response could not be decoded.
+ * - `led`: a server reports that it is the leader.
+ * - `busy`: a server may be storing a record or a vote. This reason expires after `busyMs`.
+ * - `too few answers`: too few peers respond to elect a leader.
+ * - `poked`: the `last` poke may still lead to an election (see `isOver`).
+ *
+ * Otherwise it pokes with the highest term + 1. No peer can vote for the poke, but survivors with the newer log campaign soon after.
  */
 export function nextStep(
   { responses, isLed, busySince, now }: GroupSample,
@@ -102,6 +109,6 @@ function withRise(poke: Poke, highest: bigint, now: number): Poke {
   return poke.roseAt === undefined && highest > poke.term ? { ...poke, roseAt: now } : poke;
 }
 
-/** Reports whether a poke has had its time: no campaign began within `campaignMs`, or one elected no leader within `agreeMs`. */
+/** Reports whether a poke has failed: no campaign began within `campaignMs`, or the campaign elected no leader within `agreeMs`. */
 const isOver = ({ at, roseAt }: Poke, now: number): boolean =>
   roseAt === undefined ? now - at >= campaignMs : now - roseAt >= agreeMs;

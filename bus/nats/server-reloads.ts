@@ -17,9 +17,12 @@ const nonePending: Debounce = {
 };
 
 /**
- * How long a change of the server's files waits for others: a reload may close every node's connection, and a root rotation
- * changes much at once. Certificates of a new root follow soon after it; certificates of a removed root are refused by the auth
- * callout already.
+ * How long each kind of change waits for further changes before the server is reloaded. Changes are batched because a reload may close
+ * every node's connection, and a root CA rotation causes several changes in quick succession.
+ * - `urgent`: the server's certificate or key has changed, or the peers have changed without growing in number.
+ * - `moreRoots`: a root was added. The wait is short, because certificates signed by the new root follow soon.
+ * - `fewerRoots`: no root was added. This can wait, because the auth callout already refuses certificates of a removed root.
+ * - `failed`: the retry of a failed reload.
  */
 const debounce = {
   // A joining manager waits for this reload.

@@ -103,9 +103,9 @@ const secondPassDelayMs = authTimeoutSeconds * 1_000 + 500;
 const lagMs = 1_000;
 
 /**
- * Closes all connections of a node or a client to the server that `system` is connected to. The next attempt is checked again.
- * A second pass closes connections that were being checked just then. Returns how many there were at first. Rejects with
- * `BusError` when the server does not respond.
+ * Closes all connections of a node or a client to the server that `system` is connected to, so that it has to authenticate again.
+ * Returns how many connections were closed. It also schedules a second pass, which closes the connections that were still being
+ * authenticated during the first pass. Rejects with `BusError` when the server does not respond.
  * @param system link of the system account
  */
 export async function cutOff(

@@ -50,7 +50,7 @@ export async function backup(
   return `${written}\nYou need this key to restore the backup. Store it separately:\n\n    ${formatUnlockKey(key)}\n`;
 }
 
-/** Reports whether the file is a backup that this user owns. Only the format is checked, because it may have another key. */
+/** Reports whether the file is a backup that this user owns. Only the format is checked, as the backup may have a different key. */
 const isBackup = (file: string): boolean => isOwnFile(file) && isWrapped(readFileSync(file));
 
 /** Runs `natswarm restore`: restores a backup into the stopped daemon's state directory, with this host as the only manager. */

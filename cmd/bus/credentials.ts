@@ -101,7 +101,7 @@ export async function check(dir: string): Promise<string> {
 /** Returns a context for the `nats` CLI, as specified in ADR-21 of github.com/nats-io/nats-architecture-and-design. */
 const natsContext = (dir: string, { ID, Servers }: Grant) => ({
   description: `natswarm client ${ID}`,
-  // the tool compares the address with the name in the managers' certificates
+  // The `nats` CLI checks the URL's host name against the managers' certificates, which have the name `swarm-manager`.
   url: [
     ...new Set(Servers.map((server) => `tls://swarm-manager:${server.split(':').at(-1)}`)),
   ].join(),

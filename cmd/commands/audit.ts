@@ -102,7 +102,7 @@ async function* pages(host: string | undefined, since: Date, until: Date): Async
   const { CreatedAt } = await getJson<{ readonly CreatedAt: string }>(host, '/swarm');
   // a swarm that is younger than `since` has no earlier changes
   const begunAt = Date.parse(CreatedAt) + firstChangeWithinMs;
-  // A page that is not whole follows events that this manager lacks. The gap is reported at the next event, which may be on a later page.
+  // `isWhole` is false if this manager lacks events before the page. The gap is reported at the next event, which may be on a later page.
   let hasUnreportedGap = false;
   for await (const page of pastPages((path) => getJson(host, path), {
     since: since.getTime(),

@@ -95,7 +95,7 @@ const namesIn = (cert: string): readonly string[] =>
     .split(', ')
     .map((name) => hostIn(name.replace(/^(?:DNS|IP Address):/, '')));
 
-/** Starts listening. Rejects if an explicitly requested port is taken; if the default port is, a free one is used. */
+/** Starts listening. Rejects if an explicitly requested port is taken. If the default port is taken, any free port is used. */
 async function start(
   server: Server,
   { listen, port: requestedPort }: DashboardFlags,

@@ -1,6 +1,7 @@
 // Finds the chains of the host's firewalls that drop the swarm's packets by default, and names the rules that they lack.
-// A `Gate` is a firewall chain that the swarm's packets pass through. Its `wanted` rules are those that natswarm needs in it, `own` are
-// those that natswarm has added, and `others` are all the rest.
+// A `Gate` is a firewall chain that the swarm's packets pass through. It has three lists of rules: `wanted` are the rules that natswarm
+// needs in the chain, `own` are the rules that natswarm has added, and `others` are the rules that natswarm has not added.
+// "Clients" are outside machines that connect to published ports. In a finding, `said` is the message and `todo` is the remedy.
 import type { Finding } from '../../domain/model/finding.ts';
 import { sealedPort } from '../../domain/orchestration/network/swarm-ports.ts';
 import { shellQuoted, shellWords } from '../../domain/common/shell.ts';
@@ -69,7 +70,7 @@ function outboundFinding(gates: readonly Gate[]): Finding {
 const blocksClients = ({ program, kind, others }: Gate): boolean =>
   program === 'nft' && kind === 'forward' && !others.some(admitsClients);
 
-/** Returns the matches of a rule that accepts new connections from outside, without its comment, counter and log statement. */
+/** Returns a rule without its comment, counter and log statement if it accepts new connections from outside, and otherwise undefined. */
 function acceptedBy(rule: string): string | undefined {
   const bare = rule
     .replace(/ comment ".*/, '')
@@ -108,6 +109,7 @@ async function publishesPorts(run: RunProgram): Promise<boolean> {
     .some((element) => !element.trim().startsWith('127.'));
 }
 
+/** Reports a chain that blocks clients. It is only a warning if this node publishes no port, or if some rule may admit the clients. */
 function clientsFinding(gate: Gate, hasPorts: boolean): Finding {
   const said = `${nameOf(gate)}: drops connections from outside to published ports, except those that its own rules accept`;
   return {

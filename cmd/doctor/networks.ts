@@ -64,7 +64,10 @@ export const networksFindings = (stateDir: string): Promise<readonly Finding[]> 
     ownAddressFinding(stateDir).catch(unchecked('node-address', 'node address')),
   ]).then((findings) => findings.flat());
 
-/** Runs a probe, which resolves with the text for a passed check. If it rejects, the finding gets `verdict`, unless it is inconclusive. */
+/**
+ * Runs a probe and turns its result into a finding, in which `said` is the message and `todo` the remedy. The check passes if the probe
+ * resolves with a message. If the probe lacked permissions or timed out, the check is reported as not run. Other errors get `verdict`.
+ */
 async function probeFinding(
   check: Check,
   probe: () => Promise<string>,

@@ -17,6 +17,8 @@ import type { PeerChecks } from './peers.ts';
 import { rangeFindings } from './ranges.ts';
 
 // The checks of `natswarm doctor` that probe other nodes: their ports, clocks and path MTU.
+// A `Finding` is the result of one check: `of` names what was checked, `said` is the message, and `todo` is the remedy.
+// `PeerChecks` holds the findings about one other node. Its `isSilent` means that no probe got a response, not even a refusal.
 
 const timeoutMs = 3_000;
 /** Returns the UDP payload size that fills a 1,500-byte packet, the largest on a network without tunnels. */
@@ -24,7 +26,7 @@ const fullBytesTo = (addr: string): number => (isIPv6(addr) ? 1_452 : 1_472);
 
 type Outcome = 'open' | 'refused' | 'no response';
 
-/** Checks the connections from this node to a manager, whose `Addr` is that of its join port. */
+/** Checks that this node reaches a manager's join port, `Addr`, and its bus port. `withClock` also compares the two clocks. */
 export async function managerChecks(
   { NodeID, Addr: addr }: Readonly<Record<'NodeID' | 'Addr', string>>,
   withClock: boolean,
@@ -159,7 +161,7 @@ export async function networkChecks(
     // `mesh` is the peer's place in the routing mesh: its ingress address, and the index that determines its WireGuard tunnel address.
     if (mesh?.address && ownIngressAddr)
       checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, ownIngressAddr));
-    // The tunnel is probed only if this node has WireGuard. If it does not, the check of this machine reports that.
+    // The tunnel is probed only if this node has WireGuard. A lack of WireGuard on this node is reported by the local checks.
     if (mesh && hasWireguardByNode.has(id) && hasWireguardByNode.get(self))
       checks.push(
         hasWireguardByNode.get(id)
@@ -189,7 +191,10 @@ export async function networkChecks(
   return { findings, peers: withoutFormerNodes(await Promise.all(peerChecks), ownAddr) };
 }
 
-/** Drops failing nodes whose address a working node has. A server that rejoins leaves such a stale node, which responds to no probe. */
+/**
+ * Drops each failing node that has the same address as this node or as a healthy node. A server that rejoins the swarm gets a new node ID,
+ * and leaves behind such a stale node, which responds to no probe.
+ */
 function withoutFormerNodes(peers: readonly PeerChecks[], ownAddr = ''): readonly PeerChecks[] {
   const healthy = peers.filter(({ findings }) =>
     findings.every(({ verdict }) => verdict !== 'bad'),
@@ -225,7 +230,10 @@ const addressFamilyFinding = (addr: string, ownAddr: string): Finding => ({
   todo: 'give all nodes addresses of the same family: --advertise-addr, or --data-path-addr for the networks only',
 });
 
-/** Tests a UDP port in both directions, by a connection to the node's `inner` address in the network that the port carries. */
+/**
+ * Tests the UDP port of VXLAN or WireGuard in both directions. It tries a TCP connection to `inner`, the other node's address inside the
+ * network that is tunneled over that port. Even a refused connection proves that packets pass.
+ */
 async function udpPathFinding(
   addr: string,
   port: number,

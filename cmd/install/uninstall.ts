@@ -51,7 +51,8 @@ export function addUninstallCommand(program: Command): void {
 async function uninstall({ containers, state, engine }: Options): Promise<string> {
   if (process.getuid?.() !== 0) throw new Error('run this as root');
   const machine = thisMachine(false);
-  // If the Debian package is installed, its daemon keeps the socket. Removing the package returns it.
+  // If natswarm has taken over Docker's socket, give the socket back to the engine. If the Debian package is installed, its daemon keeps
+  // the socket, and removing the package gives the socket back.
   if (isTaken(machine) && !existsSync(packageDir))
     await holdingSignals(() => keepingContainers(machine, () => returnSocket(machine)));
   const socket = engine.replace(/^unix:\/\//, '');
@@ -103,8 +104,8 @@ const get = <T>(socketPath: string, path: string): Promise<T> =>
   requestJson(engineHost(socketPath), { method: 'GET', path });
 
 /**
- * Returns the IDs of natswarm's task containers, or undefined if the engine does not respond. Returns none if the engine's own swarm mode
- * is active, because its tasks have the same labels.
+ * Returns the IDs of natswarm's task containers, or undefined if the engine does not respond. Returns an empty list if the engine's own
+ * swarm mode is active, because Docker's tasks have the same labels as natswarm's tasks.
  */
 async function taskContainerIds(engine: string): Promise<readonly string[] | undefined> {
   if (!(await responds(engine))) return undefined;

@@ -67,6 +67,7 @@ export class Catalog {
     return new Catalog(client, targets);
   }
 
+  /** Reads the services, nodes and tasks again, and replaces the catalog's fields. Retries for up to `limitMs`. */
   refresh(limitMs = retryMs): Promise<void> {
     return retry(() => this.#read(), { limitMs, isRetryable: isNotFound });
   }
@@ -116,6 +117,7 @@ async function tasksOf(client: Client, serviceIds: readonly string[]): Promise<A
   return lists.flat();
 }
 
+/** Resolves a command-line argument: first as a stack or service name, then as a task name if it has a dot, or else as an ID prefix. */
 async function targetsOf(
   client: Client,
   word: string,

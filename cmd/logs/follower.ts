@@ -28,14 +28,18 @@ const refreshMs = { least: 250, most: 10_000 } as const;
 /** How many deleted tasks are remembered, to label their lines that are still in transit. */
 const deletedTasksMax = 1_000;
 
+/** An open log stream. `log` is undefined if the service or task was removed. Aborting `closing` ends the stream on purpose. */
 interface Stream {
   readonly log: WholeLines | undefined;
   readonly closing: AbortController;
 }
 
 /**
- * Prints lines as they arrive. It uses one stream for each service, because the daemon limits streams, and such a stream includes new tasks.
- * A service without unfinished tasks, such as a completed job, has none.
+ * Implements `natswarm logs --follow`: prints lines as they arrive. It opens one stream per service, because the daemon limits the number
+ * of streams, and a service's stream includes new tasks. A service without active tasks, such as a completed job, needs no stream.
+ *
+ * A task is "active" until it reaches a terminal state, when it has "ended". It is "finished" once its log has also been read to the end.
+ * The `Catalog` lists the services and tasks that the user has selected, and a "refresh" reads that list again.
  */
 export class Follower {
   /** The lines that were already read. It removes duplicates, because every stream overlaps what was read before. */
@@ -122,6 +126,10 @@ export class Follower {
     this.#end.resolve();
   }
 
+  /**
+   * Reads the catalog again, and acts on the changes: remembers deleted tasks, closes the streams of services whose tasks have all ended,
+   * prints the output of newly failed health checks, and follows the services that have new tasks.
+   */
   async #refresh(): Promise<void> {
     const previousTasks = this.#catalog.tasks;
     await this.#catalog.refresh(Number.POSITIVE_INFINITY);
@@ -176,6 +184,7 @@ export class Follower {
     if (this.#followed.size === 0 && !mayGetTasks) this.#end.resolve();
   }
 
+  /** Prints a service's stream while the service has active tasks, reopening it if it ends. Then it finishes the ended tasks' logs. */
   async #followService(id: string): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted && this.#hasActiveTasks(id)) {
@@ -206,6 +215,7 @@ export class Follower {
     return { log, closing };
   }
 
+  /** Reads an ended task's whole log, and prints the lines that were not printed before. */
   async #finish(task: LogTask): Promise<void> {
     const { signal } = this.#stopping;
     const log = await this.#source.open({ of: task, tail: Number.POSITIVE_INFINITY, signal });
@@ -213,7 +223,7 @@ export class Follower {
     if (log?.failure !== undefined) this.#source.noteFailure(task, log.failure);
   }
 
-  /** Passes on a task's whole log, and warns if it begins after the last line that was read before. */
+  /** Passes on a task's whole log. If the log begins after the last line seen before, it warns that log rotation has deleted lines. */
   async *#checkingOverlap(log: WholeLines, task: LogTask): AsyncGenerator<readonly TaskLine[]> {
     let last = this.seen.lastTimeOf(task.ID);
     for await (const lines of log) {
@@ -242,7 +252,10 @@ export class Follower {
     return this.#catalog.tasks.get(id) ?? this.#deleted.get(id);
   }
 
-  /** Reports whether a selected task wrote the line. The daemon's notices about missing lines are printed as warnings instead. */
+  /**
+   * Reports whether a selected task wrote the line. The daemon also inserts notices into a stream, about deleted lines or an unreachable
+   * node. For such a notice, this prints a warning and returns false. It updates `#unreachableNodes`, to warn only once per outage.
+   */
   #isContainerLine({ task: id, text }: TaskLine): boolean {
     const task = this.#taskOf(id);
     if (task === undefined) return false;

@@ -67,7 +67,10 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     yield* skipping(surplus, merged(logs));
   }
 
-  /** Spools a task's whole log, or a suffix with more than `tail` lines. A suffix's first line may be truncated, and is never printed. */
+  /**
+   * Spools a task's whole log, or at least its last `tail` + 1 lines. In the second case the first line may be truncated, but that line is
+   * beyond `tail`, so it is never printed.
+   */
   async #store(task: LogTask, spool: Spool): Promise<StoredLog> {
     const { source, tail } = this.#options;
     const hasEnd = Number.isFinite(source.period.until);

@@ -29,7 +29,7 @@ export interface LogRequest {
   readonly signal: AbortSignal;
 }
 
-/** Reads the logs of one period from a daemon, and reports those that are incomplete. */
+/** Reads the logs of one period from a daemon, and reports the logs that are incomplete. */
 export class LogSource {
   readonly client: Client;
   /** The requested period in epoch ms. `until` is infinite if the period has no end. */
@@ -52,6 +52,7 @@ export class LogSource {
     this.#until = until && lineTimeAt(this.period.until);
   }
 
+  /** True unless `report` has printed a reason for missing lines. */
   get isComplete(): boolean {
     return this.#reported.size === 0;
   }
@@ -104,7 +105,10 @@ export class LogSource {
       .filter(this.isInPeriod);
   }
 
-  /** Notes the daemon's reason for an incomplete log. It is reported, once, if the task may have lines in the period. */
+  /**
+   * Handles the daemon's reason for an incomplete log. If the task's node did not respond, the node is added to `unavailable`.
+   * The reason is printed, once, only if `isInPeriod` says that the task may have lines in the requested period.
+   */
   noteFailure(task: LogTask, reason: string, isInPeriod = true): void {
     const isNodeUnavailable = reason === nodeUnavailableText(task.NodeID);
     if (isNodeUnavailable) this.unavailable.add(task.NodeID);

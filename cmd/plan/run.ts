@@ -61,6 +61,7 @@ export async function plan(stack: string, options: PlanOptions): Promise<string>
     .join('\n');
 }
 
+/** Returns a table that previews on which node each stateful task would run and why, or no lines if there is no such task. */
 async function placementLines(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
@@ -73,6 +74,7 @@ async function placementLines(
   return rows.length === 0 ? [] : ['', ...columns([['STATEFUL TASK', 'NODE', 'DATA'], ...rows])];
 }
 
+/** Compares each recorded write request with the object's current state in the swarm, and returns the plan's rows, sorted. */
 async function rowsOf(
   daemon: DaemonHost,
   steps: readonly RehearsedCall[],
