@@ -14,7 +14,7 @@ import type { JsonSchema } from './json-schema.ts';
 interface DecodeState {
   /** Minor number of the client's API version; fields newer than it are dropped after their type check. */
   readonly minor: number;
-  /** Upper estimate of the stored size so far, bytes. */
+  /** Upper estimate of the stored size of everything decoded so far, bytes. */
   bytes: number;
   /** The number of parts omitted for a wrong type; absent if a wrong type is an error. */
   skipped?: number;
@@ -47,11 +47,13 @@ export interface StructField<T, IsAlwaysPresent extends boolean = boolean> {
 
 type Fields = Readonly<Record<string, StructField<unknown>>>;
 type Value<F> = F extends StructField<infer T> ? T : never;
+/** The decoded type of a struct: fields that are always present are required, and all other fields are optional. */
 export type Decoded<F extends Fields> = {
   readonly [K in keyof F as F[K] extends StructField<unknown, true> ? K : never]: Value<F[K]>;
 } & {
   readonly [K in keyof F as F[K] extends StructField<unknown, true> ? never : K]?: Value<F[K]>;
 };
+/** The TypeScript type of the values that a `GoType` decodes. */
 export type TypeOf<G> = G extends GoType<infer T> ? T : never;
 
 /** A value of the wrong type; each level on the way out adds its part of the path. */

@@ -59,6 +59,7 @@ interface Reference {
   readonly ConfigID?: string;
   readonly ConfigName?: string;
 }
+/** A service's spec. */
 export interface Spec {
   readonly Name: string;
   readonly Labels?: Labels | null;
@@ -136,7 +137,7 @@ export interface ApiTask {
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
   readonly NodeID?: string;
-  /** natswarm only: it has failed, belongs to no slot, and is kept for its log. */
+  /** natswarm only: the task has failed, belongs to no slot, and is kept only so that its log can be read. */
   readonly IsEvidence?: boolean | undefined;
 }
 

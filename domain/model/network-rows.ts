@@ -6,7 +6,7 @@ import type { PortConfig } from './spec.ts';
  * from the state, sends it whole once, and then sends changes. All nodes get the table of the ingress network.
  */
 
-/** The ID of an extra table with a row for every node. The tunnel takes its peers from it, so that it outlasts the ingress network. */
+/** The ID of an extra table with a row for every node. The WireGuard tunnel takes its peers from here, to outlast the ingress network. */
 export const nodesTableId = 'nodes';
 
 /** The network itself. Each table has one such row. */
@@ -46,6 +46,7 @@ export interface NodeRow {
   readonly encryptsTraffic?: true;
 }
 
+/** A service on the network: its DNS names, its virtual IP and its published ports. "The mesh" is the routing mesh. */
 export interface ServiceRow {
   readonly kind: 'service';
   readonly id: string;
@@ -53,7 +54,7 @@ export interface ServiceRow {
   readonly aliases: readonly string[];
   /** Absent in mode dnsrr, where names resolve to the tasks. */
   readonly virtualIp?: string;
-  /** It has one replica, which resolves these names to its own address. */
+  /** The service has one replica, in which the service's name and aliases resolve to the replica's own address. */
   readonly resolvesToSelf?: true;
   /** The cluster of a replicated database, whose members resolve each other while they start. */
   readonly quorum?: string;
@@ -63,7 +64,7 @@ export interface ServiceRow {
   readonly boundPorts?: readonly (PortConfig & { readonly bind: string })[];
   /** Tasks see the node's address instead of the client's. */
   readonly hidesClients?: boolean;
-  /** A node with a serving task of the service sends clients of the mesh only there. */
+  /** A node that has a serving task of the service sends the mesh's clients only to its local tasks. */
   readonly prefersLocal?: boolean;
   /** The only IPv4 address or interface on which the mesh publishes it; absent for all. */
   readonly bind?: string;
@@ -89,7 +90,7 @@ export interface TaskRow {
   readonly hostname?: string;
   /** Set if an external DNS name also takes precedence over `hostname`, because that is a domain or the node's hostname. */
   readonly hostnameYields?: true;
-  /** When a user's container was attached, ms since 1970: the first one with a name keeps it. */
+  /** When a user's container was attached, ms since 1970. If containers share a name, the container attached first keeps the name. */
   readonly attachedAt?: number;
   readonly address: string;
   /** Whether clients may be sent to it. */
@@ -118,7 +119,9 @@ export const rowKey = ({ kind, id }: Pick<TableRow, 'kind' | 'id'>): string => `
 /** A change of one table, applied as a whole. */
 export interface TableChange {
   readonly networkId: string;
+  /** The change replaces the entire table. */
   readonly isWhole: boolean;
   readonly put: readonly TableRow[];
+  /** The keys (`rowKey`) of the rows to delete. */
   readonly remove: readonly string[];
 }

@@ -41,6 +41,7 @@ export function downSince(node: Node | undefined): number | undefined {
 export const isLostWith = (node: Node | undefined, { id }: Pick<Task, 'id'>): boolean =>
   node === undefined || isGivenUp(node) || absenceOf(node)?.lost?.includes(id) === true;
 
+/** Reports whether this change of the node, from `before` to `after`, has made the task lost. */
 export const isNewlyLost = (
   { before, after }: Partial<Record<'before' | 'after', Node | undefined>>,
   task: Task,
@@ -52,6 +53,7 @@ export function expectedUntil(node: Node): number {
   return isGivenUp(node) ? 0 : Math.max(until, graceFrom + limits.outageGraceMs);
 }
 
+/** Reports whether the node may get new tasks: it is ready, and neither paused nor drained. */
 export const isSchedulable = ({ status, spec }: Node): boolean =>
   status.state === 'ready' && spec.Availability === 'active';
 
@@ -67,7 +69,10 @@ export const isUnresponsive = ({ unansweredAt = -Infinity, stoppedAt = Infinity 
 export const isSilent = (node: Node | undefined): boolean =>
   node?.status.state === 'down' && node.engineAwaySince === undefined;
 
-/** Reports whether no probe reaches the node's host. It ignores a verdict that an earlier version has left from a former outage. */
+/**
+ * Reports whether the node sends no heartbeats, and no probe reaches its host either. An `unreachableAt` from before the present outage
+ * is ignored: earlier versions of natswarm did not clear the field.
+ */
 export const isUnreachable = (node: Node | undefined): boolean =>
   node?.unreachableAt !== undefined &&
   isSilent(node) &&

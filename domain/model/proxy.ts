@@ -11,7 +11,7 @@ export interface ProxySettings extends Stored {
   readonly healthPath?: string;
   /** While the proxy is disabled: the spec that its service had. */
   readonly disabled?: ServiceSpec;
-  /** `proxy.enable` requests a registration of the account, to find wrong settings before the first order. */
+  /** The ACME account's registration. The command `proxy.enable` requests it, to find wrong settings before a certificate is ordered. */
   readonly registration?: Registration;
 }
 export const proxyId = 'proxy';
@@ -72,6 +72,7 @@ export interface SiteCheck {
   readonly path?: string;
 }
 
+/** The options of an HTTP route, from the service's labels. */
 export interface RouteOptions {
   /** CIDRs of the clients that may use the route. */
   readonly allow?: readonly string[];
@@ -79,6 +80,7 @@ export interface RouteOptions {
   readonly users?: readonly string[];
   /** The hostname to which requests are redirected. Such a route has no backends. */
   readonly redirectTo?: string;
+  /** The `max-age` of the Strict-Transport-Security header, seconds. */
   readonly hstsS?: number;
   readonly compresses?: true;
   readonly stripsPrefix?: true;
@@ -86,12 +88,16 @@ export interface RouteOptions {
   readonly scheme?: 'https' | 'h2c';
 }
 
+/** One path of a site, and the backends to which the proxy forwards its requests. */
 export interface SiteRoute extends RouteOptions {
   /** A prefix without a trailing slash; '' for all paths. */
   readonly path: string;
   /** `ADDRESS:PORT`. */
   readonly backends: readonly string[];
-  /** Replaces `backends` if the route must not be served without its options. */
+  /**
+   * Replaces `backends` if the route must not be served without its options. An older proxy that does not know the options does not know
+   * this field either, and so serves nothing.
+   */
   readonly guardedBackends?: readonly string[];
   /** The ready tasks, if the backends are not the tasks themselves. */
   readonly tasks?: readonly string[];
@@ -110,7 +116,7 @@ export interface Site {
   readonly routes: readonly SiteRoute[];
   /** The token of the swarm's own ACME challenge, while one is in progress. */
   readonly token?: string;
-  /** Changes with the site. A site without one is not checked. */
+  /** Changes whenever the site changes. A site without a digest is not checked. */
   readonly digest?: number;
 }
 

@@ -33,7 +33,10 @@ export interface FileVersion {
   readonly digest?: number;
 }
 
-/** One deploy or rollback of a stack. The stack is the set of its releases. */
+/**
+ * One deploy or rollback of a stack. The stack is the set of its releases. In the comments below, "it" is the release.
+ * A release first has the nodes fetch its images (`request`, `fetch`), is then applied to the stack (`work`), and ends with an `outcome`.
+ */
 export interface Release extends Stored {
   readonly stack: string;
   readonly number: number;
@@ -51,9 +54,9 @@ export interface Release extends Stored {
   readonly ownRegistries?: readonly OwnRegistry[];
   /** Warnings about images that too few nodes could fetch, at most one for each service. */
   readonly warnings?: readonly string[];
-  /** The release that a rollback restores. */
+  /** Set if this release is a rollback: the number of the release whose content it restores. */
   readonly restores?: number;
-  /** The release that is current again if this one is rolled back. */
+  /** The number of the release that becomes current again if this release is rolled back. */
   readonly returnsTo?: number;
   /** `author`, `commit` and `key` are stated by the client, and are not verified. */
   readonly author?: string;
@@ -68,7 +71,10 @@ export interface Release extends Stored {
   readonly undone?: { readonly steps: readonly string[]; readonly errors: readonly string[] };
   /** The service that entered a restart loop after the release had succeeded, and when. */
   readonly loop?: { readonly service: string; readonly at: number };
-  /** A service that has crashed soon after its success, and has not recovered yet. Scaling it to 0 removes the tasks that show this. */
+  /**
+   * A service that has crashed soon after the release succeeded, and has not recovered yet. It is recorded here, because scaling the
+   * service to 0 would remove the tasks that show the crash.
+   */
   readonly suspect?: string;
   /** On the current release: the last changes by other commands that ran well, the oldest first. */
   readonly drifts?: readonly StackContent[];
@@ -80,7 +86,7 @@ export interface Release extends Stored {
   readonly deadline?: number;
   /** Since when old tasks finish their requests. That time is added to the deadline. */
   readonly drainingSince?: number;
-  /** Since when all services run, and since when one has failed. */
+  /** `runningSince`: since when all services run. `failingSince`: since when a service has been failing. */
   readonly runningSince?: number;
   readonly failingSince?: number;
   readonly endedAt?: number;
@@ -111,6 +117,7 @@ export interface Baseline {
   readonly fallbacks: readonly { readonly name: string; readonly spec?: ServiceSpec }[];
 }
 
+/** A service whose image comes from a registry that the same release starts. */
 export interface OwnRegistry {
   readonly serviceId: string;
   /** The ID of the registry's service. */
@@ -119,6 +126,7 @@ export interface OwnRegistry {
   readonly domain?: string;
 }
 
+/** The phase in which a release waits for the nodes to fetch its images. */
 export interface ReleaseFetch {
   /** When the release continues without the images. */
   readonly until: number;
@@ -178,6 +186,7 @@ export interface UnchangedServices {
   }[];
 }
 
+/** What the leader needs to finish or roll back a running release. */
 export interface ReleaseWork {
   /** No client waits for its outcome. */
   readonly isDetached: boolean;

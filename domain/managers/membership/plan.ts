@@ -11,7 +11,15 @@ import {
   placedManagers,
 } from './form.ts';
 
-/** Plans which managers' nats-servers hold a replica of the state log, as managers are promoted, demoted or lose their disks. */
+/**
+ * Plans which managers' nats-servers hold a replica of the state log, as managers are promoted, demoted or lose their disks.
+ *
+ * - "Replica" and "copy" both mean one server's copy of the log.
+ * - A "placed" manager has reported its addresses. A "voter" is a manager that has finished joining, and so counts for majorities.
+ * - A "going" manager has been demoted, or is marked as leaving. All other placed managers are "staying".
+ * - The log is standalone (`alone`) or clustered (`several`). Switching the form closes the log's generation, and begins a new generation.
+ * - There are two leaders: the swarm's leader (`self`) runs this plan, and the log's leader (`survey.leader`) is elected by JetStream.
+ */
 
 /** One nats-server in the JetStream cluster that stores the state log. */
 export interface LogServer {
@@ -22,7 +30,7 @@ export interface LogServer {
   readonly online: boolean;
   /** Its copy of the log; `behind` while it is incomplete. */
   readonly copy: 'none' | 'behind' | 'current';
-  /** Its replica has every record. JetStream calls a new one current only after the next record, or two heartbeats. */
+  /** Its replica has every record. JetStream calls a new replica `current` only after the next record, or after two heartbeats. */
   readonly hasAllRecords?: boolean;
   /** The last record in its replica; 0 if the replica is out of service, and absent if that is unknown. */
   readonly lastRecord?: number | undefined;
@@ -81,7 +89,7 @@ export function planMembers(view: View, self: string, survey: LogSurvey | undefi
   const isSelfLeaving = going.some(({ id }) => id === self);
   // The last manager cannot leave, because nobody would hold the log.
   if (isSelfLeaving && staying.length === 0) return none;
-  // A leader that is leaving gets here only if its successor cannot vote yet. Until it can, no manager leaves.
+  // A leader that is leaving gets here only if its successor cannot vote yet. Until the successor can vote, no manager leaves.
   const leaving = isSelfLeaving ? [] : going;
   return form === 'alone'
     ? planStandalone(self, staying, leaving)
@@ -98,7 +106,15 @@ function planStandalone(
   return staying.some(({ id }) => id !== self) ? { step: 'close', form: 'several' } : none;
 }
 
-/** Plans the next step for a clustered log: first it removes unknown servers and leaving managers, then it adjusts the replicas. */
+/**
+ * Plans the next step for a clustered log. The first rule that applies decides:
+ * - Without a survey, wait.
+ * - Forget an offline server that belongs to no manager, or that its manager has replaced.
+ * - Wait until the server of a former manager has stopped.
+ * - Continue the departure of a leaving manager.
+ * - Adjust the number of replicas.
+ * - If this node leads both the swarm and the log, let another server lead the log.
+ */
 function planClustered(
   view: View,
   self: string,
@@ -134,7 +150,7 @@ function planClustered(
   return isAnotherOnline && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
 }
 
-/** Adapts the number of copies. Servers that are offline keep theirs until they return or are demoted. */
+/** Adapts the number of copies. Servers that are offline keep their copies until they return or are demoted. */
 function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep {
   const eligibleCount = servers.filter(({ online, copy }) => online || copy !== 'none').length;
   const count = Math.min(replicasMax, eligibleCount);
@@ -145,8 +161,13 @@ function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep
 }
 
 /**
- * Plans the end of a manager's membership. The other servers must have a majority and complete copies without it. Its server leaves the
- * group first, so the group never depends on a server of a worker.
+ * Plans the end of a manager's membership. The manager's server leaves the group first, so the group never depends on a worker's server.
+ * - If the server is no longer in the group, release the manager.
+ * - Wait while the other servers lack a majority that is online, or a majority of current copies.
+ * - If the server is offline or stalled, remove it without further waiting.
+ * - Otherwise, first wait until the group has settled, adjust the number of replicas, and move the log's leadership off the server.
+ *
+ * The removal takes two steps: `mark-leaving`, and then `forget`.
  */
 function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
   const nodeServer = survey.servers.find(({ nodeId }) => nodeId === node.id);
@@ -188,7 +209,7 @@ function begunRemovalsFirst(
 const hasLeft = ({ id }: PlacedManager, { servers }: LogSurvey): boolean =>
   servers.every(({ nodeId }) => nodeId !== '' && nodeId !== id);
 
-/** Explains why the node's server does not have the log yet; returns undefined if it has. */
+/** Explains why the node's server lacks the log. Returns undefined if it has the log, or needs no copy because five servers have one. */
 export function missingReplicaReason(survey: LogSurvey, nodeId: string): string | undefined {
   const nodeServer = survey.servers.find((server) => server.nodeId === nodeId && server.online);
   if (nodeServer === undefined) return 'its nats-server has not joined the JetStream cluster yet';
@@ -205,7 +226,7 @@ const isGone = (view: View, nodeId: string): boolean => view.node(nodeId)?.manag
 /** Reports whether an offline server belongs to no manager, or its manager has returned with another server. */
 function isUnknownServer(view: View, server: LogServer, all: readonly LogServer[]): boolean {
   if (server.online) return false;
-  // its owner is unknown, but it has none if every manager has a known server
+  // The server's node is unknown. If every manager already has a known server, this server cannot belong to any manager.
   if (server.nodeId === '')
     return placedManagers(view).every(({ id }) => all.some(({ nodeId }) => nodeId === id));
   if (isGone(view, server.nodeId)) return true;

@@ -9,8 +9,13 @@ import type { View } from '../../store/view.ts';
 /**
  * Parses the secret that configures an alert target (a webhook, chat or mail recipient): a URL, or `NAME=VALUE` lines.
  * Errors never quote the secret's text.
+ *
+ * There are two syntaxes. A target with a `syntax` field uses the env-file syntax. A target that natswarm 0.1 added has no such field, and
+ * keeps the "legacy" syntax, in which comments and extra spaces are part of a value. `destinationIn` parses only the env-file syntax,
+ * `destinationFor` picks the syntax for an existing target, and `destinationFrom` validates the variables of either syntax.
  */
 
+/** Where and how a target's alerts are sent. `from` and `to` are mail addresses. */
 export interface Destination {
   readonly type: TargetType;
   readonly url: string;
@@ -129,6 +134,7 @@ export function destinationFor(text: string, target: ParseSettings): Destination
   return legacy ? destinationFrom(legacy, target.type) : destinationIn(text, target.type);
 }
 
+/** Returns the decoded content of the secret with this name. Throws if there is no such secret. */
 export function secretText(view: View, secret: string): string {
   const [found] = view.where('secret', 'name', secret.toLowerCase());
   if (found === undefined) throw daemonFault('NotFound', `secret ${secret} not found`);

@@ -8,10 +8,10 @@ import { isTemporary, type Refusal, refusalText } from '../alert-targets/recipie
  * Decides what a target is sent next, and records the result. The rules:
  *
  * 1. A message is the difference between the open alerts and those that the target has received (`told`). So nothing queues up
- *    during an outage of the target, and it is notified of a resolution only if it was notified of the alert.
+ *    during an outage of the target, and the target hears of a resolution only if it has received the alert.
  * 2. An alert counts as received only after the target has accepted it. A change of leader may repeat a message, but loses none.
  * 3. A failing target is retried with a growing back-off, and a limited number of times for the same message.
- * 4. A mail that some recipients have deferred is repeated for those alone.
+ * 4. If the mail server temporarily refuses some recipients, the mail is "deferred": it is sent again to only these recipients.
  */
 
 export interface Message {
@@ -23,6 +23,7 @@ export interface Message {
   readonly recipients?: readonly number[];
 }
 
+/** The result of one attempt to send a message. */
 export interface Delivery {
   /** Why the delivery failed. The text never contains the target's URL. */
   readonly error?: string;
@@ -65,7 +66,7 @@ function unsentMessageFor({ told }: AlertTarget, open: readonly Alert[]): Messag
 const retryKeyOf = (message: Message, open: readonly Alert[]): string =>
   `${message.id} ${open.at(-1)?.id}`;
 
-/** Returns the deferred mails, without the alerts whose resolution was sent meanwhile, because they would arrive after it. */
+/** Returns the deferred mails. An alert whose resolution was sent meanwhile is left out, because it would arrive after its resolution. */
 const deferredOf = ({ deferred = [], told }: AlertTarget): readonly DeferredMessage[] =>
   deferred.flatMap((one) => {
     const ended = without(one.alerts, told).filter((alert) => !isEvent(alert));
@@ -97,7 +98,12 @@ export function messageFor(
   return isExhausted || now < failure.retryAt ? undefined : unsent;
 }
 
-/** Records which recipients still lack a mail, after an attempt that others have accepted, or after a retry. */
+/**
+ * Returns the target with a record of which recipients still lack a mail. It runs after an accepted attempt, and after a retry.
+ * - Recipients that were refused temporarily go into `deferred`, for another attempt.
+ * - If a retry failed as a whole, all of the retry's recipients stay deferred.
+ * - A permanent refusal, or a temporary refusal in the last attempt, is not retried. Its text goes into `undelivered`.
+ */
 function withRecipients(
   target: AlertTarget,
   { id, status, alerts, recipients: retried }: Message,
@@ -129,7 +135,13 @@ function withRecipients(
   });
 }
 
-/** Returns the target with the result of one delivery attempt recorded. */
+/**
+ * Returns the target with the result of one delivery attempt recorded.
+ * - The retry of a deferred mail changes only the record of its recipients.
+ * - A success updates `told`, and clears `failure`.
+ * - A heartbeat that fails with the same error as before changes nothing.
+ * - Any other failure counts an attempt, and sets the time of the next attempt.
+ */
 function withDeliveryResult(
   target: AlertTarget,
   open: readonly Alert[],

@@ -15,6 +15,7 @@ const timeText = (at: number): string =>
 /** An alert has an `ending` if it was closed without a recovery, for example because its service was removed. */
 const verdictOf = ({ ending }: Alert): string => (ending ? 'Closed' : 'Resolved');
 
+/** Returns the message's subject line: the swarm's name, the first alert's title, and the number of further alerts. */
 export function subjectOf({ status, alerts, swarm }: Envelope): string {
   const [first, ...others] = alerts;
   const more = others.length > 0 ? `, and ${others.length} more` : '';
@@ -48,6 +49,7 @@ export function bodyOf(
   }
 }
 
+/** Returns the JSON request body for a generic webhook. */
 export const webhookBody = ({ id, status, swarm, at, alerts }: Envelope): object => ({
   id,
   status,

@@ -29,8 +29,8 @@ import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
  */
 
 /**
- * Grace periods for routine work, ms. `interrupted` expires early enough for an alert within five minutes.
- * `unstarted` applies to what has never run, and so is not down.
+ * How long routine work may cause a problem without an alert, ms. `interrupted` applies to something that ran before, and is short enough
+ * for an alert within five minutes. `unstarted` applies to something that has not run yet, where the wait is no outage.
  */
 export const plannedMs = { interrupted: 270_000, unstarted: 900_000 } as const;
 
@@ -63,7 +63,13 @@ function isBusy(view: View, service: Service, since: number): boolean {
   );
 }
 
-/** Returns how long routine work may cause the problem without an alert, in ms, or undefined if there is no such work. */
+/**
+ * Returns how long routine work may cause the problem without an alert, in ms, or undefined if there is no such work. The cases:
+ * - Jobs cannot start while any node is being rebooted.
+ * - A node's reboot explains the problem.
+ * - A backup is overdue, but has not failed.
+ * - Services lack replicas, and each of them is busy with a deploy, a scaling, or a volume's backup or move.
+ */
 export function graceOf(view: View, problem: Problem, now: number): number | undefined {
   const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
   const nodes = [...subjects, ...causes].map(splitSubject).filter(([noun]) => noun === 'node');
@@ -89,7 +95,7 @@ export function graceOf(view: View, problem: Problem, now: number): number | und
     : plannedMs.interrupted;
 }
 
-/** Reports whether a run of the job is in progress. The next run hides the last one's failure, but does not resolve it. */
+/** Reports whether a run of the job is in progress. A new run hides the previous run's failure, but does not yet resolve that failure. */
 function isJobRunning(view: View, job: Service): boolean {
   if (!isJob(job) || jobRunOf(job) === 0) return false;
   const run = presentSlots(view, job).flatMap(({ tasks }) => tasks);
@@ -99,7 +105,10 @@ function isJobRunning(view: View, job: Service): boolean {
   );
 }
 
-/** Reports whether the slot has yet to prove that it keeps running. An update also hides a problem, until the new tasks fail too. */
+/**
+ * Reports whether the slot (one replica) has yet to prove that it keeps running: it has not been up for `probationMs`, or it was in a
+ * restart loop and has failed recently. Without this wait, an update would seem to fix a problem until the new tasks fail too.
+ */
 function isOnProbation(view: View, slot: Slot, wasLooping: boolean, now: number): boolean {
   if (isDone(view, slot, now)) return false;
   const { state, forMs } = healthIn(view, slot, now);

@@ -8,7 +8,8 @@ import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
 /**
  * Delays, in ms. A problem raises an alert when it has existed for `lasted`, and this manager has observed it for `seen`.
- * It is over when it has been absent for `gone`. The problems that it caused (its effects) then have until `lasted` to recover.
+ * The problem is over when it has been absent for `gone`. Its "effects" are the problems that it has caused, such as the missing replicas
+ * of a node that is down. The effects stay in the cause's alert until the cause has been absent for `lasted`.
  */
 export const waitMs = {
   lasted: shortenedInTests(60_000),
@@ -20,11 +21,11 @@ const reservedForCritical = 10;
 
 /** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
 interface Sighting {
-  /** When this manager first observed it. */
+  /** When this manager first observed a problem of the subject. */
   readonly firstAt: number;
-  /** When its first problem began. One outage may pass through several problems and alerts. */
+  /** When the subject's first problem began. One outage may pass through several problems and alerts. */
   readonly since: number;
-  /** The last time at which it had a problem, or had not shown that it works. */
+  /** The last time at which the subject had a problem, or had not yet shown that it works again. */
   readonly lastAt: number;
   readonly kind: string;
 }
@@ -63,8 +64,10 @@ function coveredBy(
 }
 
 /**
- * Turns problems into alerts. An alert covers only what its message has named, and only until that works again, so it hides nothing.
- * The tracker remembers only when it has seen each subject, so a new one continues with the stored alerts and pending subjects.
+ * Turns problems into alerts. An open alert suppresses new alerts only for the subjects that its message has named, and only until each
+ * subject works again. So an open alert never hides another outage.
+ * The tracker remembers only when it has seen each subject. A new leader's tracker can therefore continue from the stored alerts and the
+ * stored "pending" subjects, which have a problem but no alert yet.
  */
 export class AlertTracker {
   readonly #sightings = new Map<string, Sighting>();
@@ -143,7 +146,10 @@ export class AlertTracker {
     this.#checkedAt = now;
   }
 
-  /** Reports whether the subject has had no problem for `ms`. A check must have found none: a long gap between checks proves nothing. */
+  /**
+   * Reports whether the subject has had no problem for `ms`. A later check must also have found the subject without a problem, because a
+   * long gap between two checks proves nothing.
+   */
   #isOver(subject: string, now: number, ms: number): boolean {
     const { lastAt = Number.NEGATIVE_INFINITY } = this.#sightings.get(subject) ?? {};
     return lastAt < this.#checkedAt && now - lastAt >= ms;
@@ -163,7 +169,12 @@ export class AlertTracker {
     return isRecovering ? [{ ...alert, effects }] : [];
   }
 
-  /** Returns the alerts that are due. A problem that results from another new one is listed in that one's alert. */
+  /**
+   * Returns the new alerts for the `uncovered` problems, which no open alert mentions.
+   * - A due problem that is not the effect of another uncovered problem is a "root". It gets an alert, which also lists its effects.
+   * - A due effect that no root lists waits for its cause's alert. It gets its own alert once it has lasted for `plannedMs.interrupted`, or
+   * at once if its cause is only listed as an effect in another alert.
+   */
   #due(view: View, uncovered: readonly Dated[], now: number): readonly Alert[] {
     const effectsOf = (cause: Problem): readonly Problem[] =>
       listableEffects(

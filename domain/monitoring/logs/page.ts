@@ -15,11 +15,11 @@ export interface ReadLine extends LogChunk {
  * the lines of stdout and stderr are out of order. So the next page searches from that time for the reader's last line.
  */
 export interface LogPlace {
-  /** The newest time that the reader has seen, or its `since`. */
+  /** The newest time that the reader has seen. Before the first line, it is the `since` option of the reader's request. */
   readonly time: string;
-  /** Identifies the reader's last line. Without it, the reader continues at the first newer line. */
+  /** Identifies the reader's last line, as `digest.count`. Without a mark, the reader continues at the first line after `time`. */
   readonly mark: string | undefined;
-  /** How often each digest has occurred since `time`. Only a log that stays open has it, and then the next page needs no search. */
+  /** How often each digest has occurred since `time`. Set only while the log stays open; the next page then needs no search. */
   readonly counts?: ReadonlyMap<string, number>;
 }
 
@@ -66,6 +66,7 @@ export class LogPage {
     return this.#read.slice(this.#start, this.#end);
   }
 
+  /** Reports whether the page is full, so that more lines follow it. */
   get isMore(): boolean {
     return this.#end !== undefined;
   }
@@ -101,7 +102,13 @@ export class LogPage {
     return placeAfter(known.slice(newest), time, new Map());
   }
 
-  /** Adds a line from the engine, and returns whether the page needs more. */
+  /**
+   * Adds a line from the engine, and returns whether the caller should keep reading.
+   * - If the line is the reader's last line, the search ends, and the page starts again after it.
+   * - While the page is not full, reading continues.
+   * - Once the page is full, reading stops, unless the search is still among lines no newer than the place's time.
+   * - Such a search is given up after `piecesMax` lines, and its lines are discarded.
+   */
   add(line: ReadLine): boolean {
     // This is the reader's last line. It already has everything up to here, so the page begins again with the next line.
     if (this.#isSearching && this.#markOf(line) === this.#from?.mark) {

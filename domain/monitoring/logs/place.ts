@@ -24,13 +24,16 @@ export class LogPosition {
   readonly #requested: LogQuery;
   /** The last line that was read from each stream. */
   readonly #last = new Map<LogChunk['stream'], LastLine>();
-  /** Lines to skip after an interruption; undefined when there are none. */
+  /**
+   * Set while a resumed request may repeat lines. `lasts` has each stream's last line before the interruption. No line after the time
+   * `until` can be a repeat.
+   */
   #repeated:
     | { readonly lasts: Map<LogChunk['stream'], LastLine>; readonly until: bigint }
     | undefined;
   /** The time of the first line that the client got; undefined while it has none. */
   #firstTime: string | undefined;
-  /** All lines before this time of the node have arrived, ms. */
+  /** A time by the node's clock, ms, before which the client needs no lines. A request resumes there if no line has arrived yet. */
   #caughtUpAt: number | undefined;
 
   constructor(requested: LogQuery) {
@@ -89,7 +92,7 @@ export class LogPosition {
     if (this.#firstTime === undefined) this.#caughtUpAt = at;
   }
 
-  /** Returns the line for the client; undefined if the client already has it. */
+  /** Advances the position past the line, and returns the line for the client. Returns undefined if the client already has the line. */
   take({ stream, data }: LogChunk, time = timeOf(data)): LogChunk | undefined {
     if (time === undefined) return { stream, data };
     if (this.#isRepeated(stream, time)) return undefined;
@@ -100,6 +103,7 @@ export class LogPosition {
     return { stream, data: this.#requested.timestamps ? data : data.subarray(time.length + 1) };
   }
 
+  /** Reports whether the client already has this line. It also updates `#repeated`, so call it only once for each line. */
   #isRepeated(stream: LogChunk['stream'], text: string): boolean {
     if (this.#repeated === undefined) return false;
     const { lasts, until } = this.#repeated;
@@ -109,10 +113,10 @@ export class LogPosition {
       return false;
     }
     const last = lasts.get(stream);
-    // a stream without lines so far begins at the first line of the other one
+    // The client has no line of this stream yet. Skip only what is older than the first line that it got from the other stream.
     if (last === undefined) return time < logNanosOf(this.#firstTime ?? text);
     const order = time - logNanosOf(last.time);
-    // Older lines are repeats. Of those with exactly the last line's time, only as many as the client has received are.
+    // Older lines are repeats. If the client has N lines with exactly the last line's time, the first N such lines are repeats too.
     if (order !== 0n || last.count === 0) return order < 0n;
     last.count -= 1;
     return true;

@@ -19,7 +19,11 @@ const stuckMs = { unassigned: 60_000, assigned: 300_000 } as const;
 type Finding = Pick<Found, 'what' | 'why' | 'since' | 'next' | 'missing'>;
 const cannotStart = 'cannot start its jobs';
 
-/** Returns at most one problem of a job template, with its most specific cause. A job's exit code concerns only its caller. */
+/**
+ * Returns at most one problem of a job template, which is a service from which callers dispatch jobs. The most specific cause wins.
+ * A job's exit code is no problem here, because it concerns only the job's caller.
+ * @param places Explains why no node accepts a task.
+ */
 export function templateProblems(
   view: View,
   template: Service,
@@ -95,7 +99,7 @@ function failedStart(
     const why = `A job could not start on ${hostOfNode(view, nodeId)}, and none has started on any node since: ${cause}.`;
     return { what: cannotStart, since, why };
   }
-  // Other jobs or a reboot may have taken its time, so this counts only while the next job would have no node either.
+  // The job may have missed its deadline only because of other jobs or a reboot. So report it only if a new job would get no node either.
   const obstacle = places.obstacleBesideJobs(placeholderTask(template, 0, since));
   if (obstacle === undefined) return undefined;
   const why = `A job got no node before its deadline, and none would get one now: ${obstacle}.`;

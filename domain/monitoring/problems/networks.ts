@@ -16,9 +16,9 @@ const isReporting = (node: Node | undefined): node is Node =>
   node?.status.state === 'ready' && node.stoppedAt === undefined && !isRebooting(node);
 
 /**
- * Returns the pairs of nodes that both report the other as not responding to probes. Even a firewall that blocks one direction makes both
- * report it, because it drops one node's requests and the replies to the other's. A one-sided report is ignored: the peer may only have
- * been away, and a single faulty node must not raise problems about the others.
+ * Returns the pairs of nodes that both report the other as not responding to probes. A firewall that blocks only A to B still makes both
+ * nodes report, because it drops A's probes and also A's replies to B's probes. A one-sided report is ignored: the peer may only have
+ * been away, and a single faulty node must not raise problems about the other nodes.
  */
 function silentPairs(view: View, field: keyof SilentPeers): readonly Pair[] {
   const silentOf = (node?: Node): readonly string[] =>

@@ -49,6 +49,7 @@ const isTogether = (a: Lost, b: Lost): boolean =>
   isOutdated(a.node) === isOutdated(b.node) &&
   (isOutdated(a.node) || b.since - a.since <= togetherMs);
 
+/** Returns the kind of the node's problem, or undefined if it has no problem. `node-resting` means that the node is flapping. */
 function kindOf(node: Node, now: number): Kind | undefined {
   const { spec, status, manager, stoppedAt, restUntil = 0 } = node;
   if (manager?.reachability === 'unreachable') return 'manager-unreachable';

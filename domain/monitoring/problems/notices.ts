@@ -57,10 +57,10 @@ function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
   const kind = 'not-backed-up';
   const found: Found = { kind, name, what: `is not backed up: ${reason}`, why: remedy ?? '' };
   if (remedy !== undefined) return { ...found, alertText: `To back it up, ${remedy}.` };
-  // natswarm could not back it up, so its owner probably does
+  // There is no remedy: natswarm cannot back up this data. Its owner probably has other backups, so this is only a notice.
   if (formerNames.length === 0) return { ...found, severity: 'notice' };
-  // This directory was reported under the names of its mounts (`formerNames`) before it was tracked. As subjects, they keep those alerts
-  // open. An open alert is never sent again, so the directory's own name raises a new one, which has the next step.
+  // Before this directory was tracked, it was reported under the names of its mounts (`formerNames`). Keeping these names as subjects
+  // keeps their alerts open. An open alert is never sent again, so the directory's own name is added to raise an alert with the next step.
   return {
     ...found,
     subjects: [...new Set([name, ...formerNames])].map((one) => `${kind}/${one}`),
@@ -68,7 +68,7 @@ function gapProblem({ name, reason, remedy, formerNames = [] }: Gap): Found {
   };
 }
 
-/** Finds what recovery does not back up, and its warnings. A swarm without recovery gets none, because it may have other backups. */
+/** Finds data that recovery does not back up, and recovery's warnings. Nothing is reported if recovery is off: other backups may exist. */
 export function recoveryNotices(view: View, now: number, nextRun: NextRun): readonly Found[] {
   if (!isRecoveryOn(view) || isDrill(view)) return [];
   const gaps = recoveryGaps(view, now, nextRun)
@@ -91,6 +91,7 @@ export function recoveryNotices(view: View, now: number, nextRun: NextRun): read
   return [...warnings, ...gaps];
 }
 
+/** Finds outdated settings in the spec of the HTTPS proxy's service. */
 export function proxyNotices(view: View): readonly Found[] {
   const service = view.service(view.get('proxy', 'proxy')?.serviceId ?? '');
   return (service ? outdatedIn(service.spec) : []).map(({ Message: what, Remedy: why }) => ({

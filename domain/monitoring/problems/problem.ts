@@ -97,6 +97,7 @@ export type Found = Pick<Problem, 'kind' | 'name' | 'what' | 'why'> & Partial<Pr
 
 /** Returns the extra subject of a service that is completely down, so that an open alert about some of its tasks does not hide that. */
 export const downSubject = (serviceId: string): string => `down/${serviceId}`;
+/** Returns the subject of an unavailable volume's problem. Other problems name this subject among their `causes`. */
 export const volumeSubject = (displayName: string): string =>
   `volume-unavailable/volume ${displayName}`;
 

@@ -126,7 +126,7 @@ function problemsOfJob(view: View, job: Service, now: number): readonly Found[] 
   const retried = retriedJobProblems(view, job, now);
   // After a rollback of its stack, an unscheduled job does not run again, so its failure could never be resolved and is not reported.
   const isRolledBack = scheduleOf(job.spec) === undefined && isUndone(view, job, job.executedAt);
-  // a run that keeps failing also holds the next ones up
+  // A run that keeps failing also delays the following runs, so their missed times are not reported as a second problem.
   const others = (isRolledBack ? [] : jobProblems(view, job, now)).filter(
     ({ kind }) => kind !== 'run-missed' || retried.length === 0,
   );

@@ -38,6 +38,7 @@ export type BackupStatus = RecoveryStatus['Backups'][number];
 const timeOf = (at: number | undefined): string | undefined =>
   at === undefined ? undefined : new Date(at).toISOString();
 
+/** Converts the result of a backup's test restore to the report's format. */
 export const testOf = (result: Omit<VerifyResult, 'id'>): NonNullable<BackupStatus['LastTest']> =>
   compact({
     At: new Date(result.at).toISOString(),
@@ -128,6 +129,7 @@ export interface RecoveryWarning {
 const homesWithData = (view: View): readonly VolumeHome[] =>
   [...view.list('home')].filter(hasData).sort((a, b) => (a.id < b.id ? -1 : 1));
 
+/** Returns warnings about the recovery settings, the recovery file and volumes' labels, and remarks about successful backups. */
 export function recoveryWarnings(
   view: View,
   now: number,
@@ -158,7 +160,7 @@ export function recoveryWarnings(
   return warnings;
 }
 
-/** Returns why the volume has no backup, or undefined if it has a job, or is about to get one. */
+/** Returns why the volume is not backed up. Returns undefined if the volume has a backup job, or is about to get a job. */
 function whyUncovered(view: View, home: VolumeHome, labels: VolumeLabels): string | undefined {
   if (scheduledJobOf(view, home.id)) return undefined;
   const isOff = recoveryOf(view)?.enabledAt === undefined;

@@ -43,7 +43,7 @@ export function recoveryProblems(view: View, now: number): readonly Found[] {
         failed(name, what, `Cause: ${cause}. Try again with natswarm recovery backup.`, since),
       );
   };
-  // `add` skips an undefined cause. A failed backup of the state hides the delay and the failed image backup, to report one problem.
+  // `add` skips an undefined cause. If the state's backup has failed, neither its delay nor a failed image backup is reported as well.
   const late = isStateOverdue(recovery, now) ? 'its run has not ended' : undefined;
   add('The backup of the swarm’s state', 'has failed', state?.error);
   add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
@@ -84,6 +84,7 @@ function whyUncovered(view: View, home: VolumeHome): string | undefined {
     : undefined;
 }
 
+/** Reports that the storage settings have changed since the recovery file was written. `exported` is their digest at that time. */
 function outdatedFile(view: View, recovery: Recovery): readonly Found[] {
   if (recovery.exported === undefined || repositoryProblem(view, recovery) !== undefined) return [];
   if (recovery.exported === storageDigest(accessOf(view, recovery).settings)) return [];

@@ -9,7 +9,10 @@ import { listed } from '../../common/words.ts';
 import { failureText, lastFailure } from '../../orchestration/planners/failure.ts';
 import type { Found } from './problem.ts';
 
-/** How long a failed release is reported, ms. It is an alert for `news`, and then a notice until the next release, or at most `shown`. */
+/**
+ * How long a failed release (a stack's deploy or rollback) is reported after its end, ms. During `news`, the problem raises an alert.
+ * Afterwards it is only a notice, until the stack's next release or until `shown` has passed.
+ */
 const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
 
 /** Finds failed deploys: each stack's last release that changed it, and a later one that failed before it could change anything. */
@@ -21,6 +24,10 @@ export const releaseProblems = (view: View, now: number): readonly Found[] =>
     return [lastApplied, ...unapplied].flatMap((release) => problemOf(view, release, now));
   });
 
+/**
+ * Returns the problem of a failed release. There is no problem if the release is too old, its stack was removed, or its updates only wait
+ * by design. `undone` is set if the release was rolled back after its failure. `isUnapplied` is set if it never changed the stack.
+ */
 function problemOf(view: View, release: Release, now: number): readonly Found[] {
   const { id, stack, number, outcome, failure, undone, endedAt = now, removedAt, meta } = release;
   const hasFailed = outcome === 'failed' || outcome === 'rolled-back';
@@ -73,7 +80,10 @@ function verdictOn(view: View, release: Release): readonly [what: string, advice
   return ['has failed', fixAdvice(view, release)];
 }
 
-/** Returns the advice for a failed release. It names no release to return to, which depends on the drift at the time of the rollback. */
+/**
+ * Returns the advice for a failed release. The advice names no release to return to, because that target depends on what other commands
+ * have changed in the stack by the time of the rollback.
+ */
 function fixAdvice(view: View, release: Release): Advice {
   const { stack, number, content, failure, isUnapplied } = release;
   // A "good" release is one to which a rollback may return. A failed one is good if only services that it did not change have failed.
@@ -89,7 +99,10 @@ function fixAdvice(view: View, release: Release): Advice {
   return { text, stack, remedy: 'release-rollback' };
 }
 
-/** Returns the advice for a service whose update is part of a failed or unfinished release. Its own rollback would leave a mix of two versions. */
+/**
+ * Returns the advice for a service whose update is part of a failed or unfinished release, and otherwise undefined. The advice concerns the
+ * whole stack, because rolling back only this service would leave a mix of two versions.
+ */
 export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Advice | undefined {
   const release = historyOf(view, stackOf(spec.Labels) ?? '').at(-1);
   if (release === undefined || release.undone) return undefined;
@@ -102,7 +115,10 @@ export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Ad
   return isCause || isChangedByIt ? fixAdvice(view, release) : undefined;
 }
 
-/** Reports whether a rollback of the service's stack has dealt with a problem that began at this time. Nothing else would resolve it. */
+/**
+ * Reports whether a rollback of the service's stack has dealt with a problem that began at `beganAt`. Nothing else would resolve such a
+ * problem. The last release was either rolled back after its failure (`undone`), or is itself a rollback (`restores`).
+ */
 export function isUndone(view: View, { spec }: Service, beganAt = 0): boolean {
   const { undone, restores, endedAt } = historyOf(view, stackOf(spec.Labels) ?? '').at(-1) ?? {};
   return (undone ?? restores) !== undefined && beganAt <= (endedAt ?? beganAt);

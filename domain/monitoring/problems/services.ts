@@ -28,7 +28,7 @@ const outage = ({ id }: Service) =>
 
 /**
  * Finds the problems of one service. Its shortage of replicas is returned separately, to be grouped with others of the same cause.
- * A slot counts for a restart loop, or else for a shortage. A stopped update is a separate problem, so it hides neither.
+ * A slot (one replica) that is in a restart loop does not also count for the shortage. A stopped update is reported in addition to both.
  */
 export function serviceProblems(
   view: View,
@@ -116,6 +116,7 @@ function updateAdvice(view: View, service: Service, isAutoRolledBack: boolean): 
   return ofStack ?? { text, remedy: 'service-rollback' };
 }
 
+/** Builds the problem for the `failing` slots, which are in a restart loop. It is critical if no other slot works. */
 function restartLoop(
   view: View,
   service: Service,
@@ -143,7 +144,7 @@ function restartLoop(
   };
 }
 
-/** A task that ends after this time was probably not a one-off step of a deploy, ms. */
+/** A task that ran at least this long before it exited was probably a server, and not a one-off step of a deploy, ms. */
 const longRunMs = 10 * 60_000;
 
 /** Finds tasks that have exited and will not restart. That is an outage if they were serving. */

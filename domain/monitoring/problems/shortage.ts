@@ -24,10 +24,10 @@ export interface Shortage {
   readonly wanted: number;
   readonly missing: number;
   readonly since: number;
-  /** The most frequent cause, and how many tasks it concerns. */
+  /** `cause` is the text of the most frequent cause, and `concerned` is the number of tasks with that cause. */
   readonly cause: Cause;
   readonly concerned: number;
-  /** The subjects of the nodes and volumes that its idle slots had. */
+  /** Not texts like `cause`, but the nodes, volumes and services (such as `node/<id>`) whose problems would explain the shortage. */
   readonly causes: readonly string[];
 }
 
@@ -43,7 +43,9 @@ const stateCause = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how
 
 /**
  * Returns the service's shortage of running replicas, or undefined if it has none or has not had it for long.
- * @param candidates Those of `slots` whose failures no other problem shows.
+ * @param slots The service's existing slots. A slot is one replica's identity across successive tasks.
+ * @param candidates The slots that may count as missing. Slots in a restart loop are left out, because another problem reports them.
+ * @param places Explains why no node accepts a task.
  */
 export function shortageOf(
   view: View,
@@ -67,7 +69,7 @@ export function shortageOf(
   // If no replica is short, `since` is infinite, and this returns too.
   if (now - since < problemGraceMs) return undefined;
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
-  // Higher slots may run as stand-ins for those that wait.
+  // After a scale down, a surplus replica may keep running in place of a replica that waits. Then nothing is missing.
   if (running >= wanted) return undefined;
   const [cause, tasksWithCause] = mostFrequent([
     ...slotsNotRunning.map((slot) => causeOf(view, slot, places)),
@@ -108,7 +110,7 @@ function shortSince(view: View, slot: Slot): number {
 
 /**
  * Returns the down nodes on which a global service without any slot should run.
- * It wants no task on a node that is down, so it would otherwise count as complete without any.
+ * A global service wants no task on a node that is down. Without this list, 0 of 0 tasks would count as complete.
  */
 export function lostNodesOf(view: View, service: Service, slots: readonly Slot[]): readonly Node[] {
   if (!isGlobal(service) || slots.length > 0) return [];

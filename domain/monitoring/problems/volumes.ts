@@ -26,7 +26,7 @@ import { type Found, problemGraceMs, volumeSubject } from './problem.ts';
 const removedNote =
   'Its disk may still have the data: before you replace it, run docker swarm leave --force on that server, and join it again.';
 
-/** Reports whether the node is down or removed. One that counts as down only because it needs an upgrade still has its volumes. */
+/** Reports whether the node is down or removed. A node that is down only because it needs an upgrade is not away: its volumes work. */
 const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(node);
 
 /**
@@ -86,6 +86,7 @@ export const volumeProblems = (view: View): readonly Found[] =>
     return found;
   });
 
+/** Returns the alert text for a copy that is missing or unreachable. It never advises a step that gives data up. */
 function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
   const [host, protection] = [hostOfCopy(view, copy), protectionOf(view, home, copy.nodeId)];
   const [other] = isGone(view, copy) ? continuationsOf(home, copy) : [];

@@ -15,7 +15,7 @@ import type { PrivateValue } from './redact.ts';
 
 /** The form of the name of a variable or an option. Anything else in its place is a mistyped value. */
 const keyForm = /^[\w.-]{1,64}$/;
-/** Matches the program at the start of a command. A flag, an assignment or a URL is not one. */
+/** Matches the program at the start of a command. A flag, an assignment or a URL does not count as a program. */
 const programForm = /^[\w./][\w./+-]*(?=\s|$)/;
 /** Matches the start of each further command of a script. Without the space, the separator may be part of a password. */
 const commandSeparator = /[;|&]\s+|(?<!\\)\n\s*/;
@@ -30,6 +30,7 @@ const valuesOf = (field: string, texts: readonly (string | undefined)[] = []): P
 const entryOf = (field: string, key: string, text: string): PrivateValue =>
   keyForm.test(key) ? { field: `${field}.${key}`, text } : { field, text: `${key}=${text}` };
 
+/** Returns the private values of a map of options, each named `field.key`. A malformed key is treated as part of the private text. */
 export const optionValues = (field: string, options: Labels = {}): readonly PrivateValue[] =>
   Object.entries(options).map(([key, text]) => entryOf(field, key, text));
 

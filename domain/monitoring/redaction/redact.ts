@@ -126,7 +126,10 @@ function matchesIn(
   return matches;
 }
 
-/** Appends a word to a match, and takes the pair's field. A pair identifies it better than one word, which several fields may have. */
+/**
+ * Appends a word to the match's `words` in place, and returns the match with the field that contains the pair of words. A pair identifies
+ * the field better than a single word, which may occur in several fields.
+ */
 function extended({ words }: Match, word: Word, field: string): Match {
   words.push(word);
   return { field, words };

@@ -41,7 +41,7 @@ export interface UsageOverview {
 /** The measurements of each node that has responded, by node ID and task ID. */
 export type NodeUsages = ReadonlyMap<string, ReadonlyMap<string, Used>>;
 
-/** Reports whether the task may have a running container. That of a starting task runs while it waits for its health check. */
+/** Reports whether the task may have a running container. A `starting` task's container runs while it waits for its health check. */
 export const isStarted = ({ status: { state } }: Pick<Task, 'status'>): boolean =>
   state === 'starting' || state === 'running';
 
@@ -65,6 +65,7 @@ export interface UsageFilter {
   readonly nodeId?: string | undefined;
 }
 
+/** Returns the tasks that match the filter, and may have a running container. */
 export function startedTasks(view: View, { service, nodeId }: UsageFilter): readonly Task[] {
   const tasks = nodeId === undefined ? view.list('task') : view.tasksOfNode(nodeId);
   return [...tasks].filter(
@@ -72,7 +73,10 @@ export function startedTasks(view: View, { service, nodeId }: UsageFilter): read
   );
 }
 
-/** Combines the nodes' measurements by task and service. A task is looked up only in its own node's, so no node can report for another. */
+/**
+ * Combines the nodes' measurements by task and service. A task is looked up only in the measurements of its own node, so that no node can
+ * report usage for another node's tasks.
+ */
 export function usageOverview(
   view: View,
   started: readonly Task[],

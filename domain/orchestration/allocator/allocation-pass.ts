@@ -30,7 +30,7 @@ import {
   type SpecialNetworks,
 } from './wants.ts';
 
-/** What is in use according to the log. */
+/** The addresses and numbers that are in use according to the state log. A `UniqueNumbers` is a pool that knows its free numbers. */
 export interface AllocationTables extends SpecialNetworks {
   /** Addresses of each overlay network, by its ID. */
   readonly addresses: ReadonlyMap<string, UniqueNumbers>;
@@ -52,6 +52,7 @@ const jobsShare = 0.75;
 
 /** The range from which published ports are allocated, as in Swarm. */
 const chosenPorts = { first: 30_000, last: 32_767 } as const;
+/** Reports whether the published port lies in the range from which ports are allocated automatically. */
 export const isChosenPort = ({ PublishedPort = 0 }: PortConfig): boolean =>
   isIn(chosenPorts, PublishedPort);
 
@@ -181,6 +182,7 @@ export class AllocationPass {
     return { virtualIps, ports };
   }
 
+  /** Reserves the port for this pass and returns it, or returns why it is unavailable. A port without a number gets a free number. */
   #publish(port: PortConfig, serviceId: string): PortConfig | Blocker {
     if (needsPublishedPort(port)) return this.#choosePort(port);
     const blocker = this.#portBlocker(portKey(port), serviceId);
@@ -189,6 +191,7 @@ export class AllocationPass {
     return port;
   }
 
+  /** Reserves the next free port of the automatic range, and advances `lastPort` in the shared tables. */
   #choosePort(port: PortConfig): PortConfig | Blocker {
     for (let tries = sizeOf(chosenPorts); tries > 0; tries--) {
       const PublishedPort = nextPort(this.#tables.lastPort);
@@ -219,6 +222,10 @@ export class AllocationPass {
     return undefined;
   }
 
+  /**
+   * Gives a `new` task an address on each of its networks, and makes it `pending`. The task gets no address at all if its service lacks an
+   * allocation, a network cannot provide the address, or jobs have used up their share. `wanted` has the addresses that a user requested.
+   */
   #allocateTask(id: string): void {
     const task = this.#view.task(id);
     if (task?.status.state !== 'new' || !isWanted(task.desired)) return;
@@ -280,8 +287,12 @@ export class AllocationPass {
   }
 
   /**
-   * Returns why a job's task gets no address, or undefined if it may have one. A network's last addresses are reserved for its services.
-   * One job may always run, so that a queue advances.
+   * Returns why a job's task gets no address, or undefined if it may get an address. A network's last addresses are reserved for its
+   * services. The task may get an address in any of these cases:
+   * - No job holds an address on the network yet. One job may always run, so that a queue advances.
+   * - The jobs stay within `jobsShare`.
+   * - Only jobs use the network.
+   * - A release or a service waits for this job (`#mayExceedShare`).
    */
   #jobShareBlocker(networkId: string, { serviceId }: Task): Blocker | undefined {
     const pool = this.#tables.addresses.get(networkId);

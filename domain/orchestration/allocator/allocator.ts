@@ -43,8 +43,9 @@ const heldByService = (service: Service | undefined): readonly NetworkAddress[] 
 
 /**
  * Allocates what must be unique in the cluster: addresses, virtual IPs, published ports and places on the ingress network.
- * Exactly what the objects of the state have is in use. The allocator follows the log and remembers nothing else, so nothing
- * can leak. A pass costs O(waiting objects).
+ * A value is in use exactly while a stored node, service or task holds it. The allocator derives its tables from the state log, so no value
+ * can leak. `observe` updates the tables, and notes which objects wait for an allocation. `pass` then returns the changes for these
+ * objects, and costs O(waiting objects). Each `#see…` method updates the tables for one change, and returns whether a pass may now succeed.
  */
 export class Allocator {
   readonly #tables: { -readonly [K in keyof AllocationTables]: AllocationTables[K] } & {
@@ -90,7 +91,7 @@ export class Allocator {
     return isRelevant && Object.values(this.#waiting).some(({ size }) => size > 0);
   }
 
-  /** Returns the next ports that a pass could assign, or none if no service waits for a port. */
+  /** Returns the next ports that a pass could assign, or an empty list if no service waits for a port. */
   portCandidates(view: View): readonly MeshPort[] {
     const waiting = [...this.#waiting.service].flatMap((id) => view.service(id) ?? []);
     const protocols = new Set(waiting.flatMap(protocolsToAssign));

@@ -22,7 +22,8 @@ interface Taken extends IpBlock {
 /**
  * Returns an IPv6 subnet for a new network: the requested one, or a free one from the pools. Throws a Fault if it is in use
  * or too small.
- * @param own the network's other subnets, to which this one is added
+ * @param ipv4 The IPv4 subnet that the IPv6 subnet is paired with, as a CIDR.
+ * @param own The network's other IPv6 subnets. This function appends the new subnet to the array.
  */
 export function ipv6For(
   view: View,

@@ -123,8 +123,9 @@ function takenRanges(view: View): readonly Taken[] {
 const rangeSizesMax = [2 ** 20, 2 ** 16, 0];
 
 /**
- * Finds a free subnet to which no node has another route, because an engine refuses the subnet of another network. If there is none,
- * for example because a VPN routes all private addresses, only small local networks are avoided, and at last none.
+ * Finds a free subnet that overlaps no route that a node already has, because an engine refuses the subnet of another network. That may be
+ * impossible, for example if a VPN routes all private addresses. So there are three attempts: the first avoids the nodes' ranges up to a
+ * /12, the second avoids only ranges up to a /16, and the last ignores the nodes' ranges.
  */
 function chosenSubnet(view: View, use: SubnetPurpose, taken: readonly Taken[]): Range {
   const ranges = new Set(

@@ -17,6 +17,7 @@ export interface ImageOffer {
   readonly isPart?: boolean;
 }
 
+/** An offer together with the node that makes it. */
 export interface ImageSource extends ImageOffer {
   readonly nodeId: string;
   /** The node's hostname, for messages. */
@@ -85,8 +86,9 @@ function sorted(value: unknown): unknown {
 }
 
 /**
- * Reports whether a node may serve the image to others. It may not if a registry has the image, because the registry decides who gets it,
- * by the service's credentials. The containerd store has a digest for every image, so its exports are checked too (`mayBeOfRegistry`).
+ * Reports whether a node may serve the image to other nodes. An image from a registry is never served, because the registry decides by the
+ * service's credentials who gets it. Such an image has a repository digest that differs from its ID. In the containerd store, digest and ID
+ * are equal for every image, so the exported image is checked as well (`mayBeOfRegistry`).
  */
 export const isShareable = ({
   Id,

@@ -47,9 +47,9 @@ const windowPieces = 64;
 const wholeLayerPenalty = 1_000;
 
 /**
- * Chooses the next pieces to fetch, and the node to fetch them from. Nodes that have the whole layer send those first that no other node has or
- * is getting. The others pass them on, so that a few nodes can supply many.
- * @param own the pieces of this node
+ * Chooses the next pieces to fetch, and the node to fetch them from. A node with the whole layer (a seed) is first asked for pieces that no
+ * downloading node has or is getting. The downloading nodes pass their pieces on to each other, so that a few seeds can supply many nodes.
+ * @param own This node's progress with the layer, as a string of `pieceStates`.
  */
 export function choosePieces<H extends Holder>(
   own: string,

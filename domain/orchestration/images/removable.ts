@@ -31,7 +31,7 @@ export const tagsOf = ({ RepoTags }: EngineImage): readonly string[] =>
   (RepoTags ?? []).filter((name) => !/[@<]/.test(name));
 
 /**
- * Returns the records with one for a newly arrived image. A user's tag remains the user's when natswarm moves it.
+ * Returns the records, plus a record for a newly arrived image. A tag that a user created remains the user's when natswarm moves the tag.
  * @param replacedId The image that had the name before.
  */
 export function withRecord(
@@ -65,7 +65,7 @@ function withSwarmOrigin(
 
 /**
  * Returns the record as far as it is still true, or an empty list if the image is gone.
- * It forgets a tag that has been removed or moved, because that may be the user's when it returns.
+ * A tag that has been removed or moved is dropped from the record: if the tag appears again later, a user may have created it.
  */
 export function currentRecord(
   record: ImageRecord,

@@ -3,11 +3,12 @@
  *
  * - A digest that it finds is used.
  * - If the registry is unavailable, or has deleted the service's tag, the service keeps its digest, so that nothing restarts.
- * - If it is unavailable and the tag is one that moves, the client is warned, because the deploy was probably meant to ship a new build.
+ * - If the registry is unavailable and the tag moves (like `latest`), the client is also warned: the deploy probably meant to ship a build.
  * - If the registry refuses every credential, or may be hiding the tag from an expired login, the deploy fails, because it might run an
  *   outdated image.
  *
- * Local builds and other tags are left to the nodes. A refusal proves nothing about those, since registries also refuse unknown names.
+ * The nodes handle local builds, and tags that the swarm has never resolved. A refusal proves nothing about such names, since registries
+ * also refuse unknown names. Below, `spec` is the service spec that the client sent, and `before` is the service's present spec.
  */
 import type { LocalImage, ServiceSpec } from '../../model/spec.ts';
 import { plainFields } from '../../common/same-data.ts';
@@ -63,6 +64,7 @@ export function withPreservedPlatforms(spec: unknown, before: ServiceSpec | unde
   return isFromDeploy && isOmitted ? withImage(spec, present) : spec;
 }
 
+/** Reports whether `image` is this tag with a digest appended, such as `app:1@sha256:…` for `app:1`. */
 export const isDigestOf = (tag: string, image: string): boolean =>
   shortImageName(image).startsWith(`${shortImageName(tag)}@`);
 
