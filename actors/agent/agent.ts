@@ -113,7 +113,10 @@ const workerLogic = fromCallback<{ readonly type: 'assign'; readonly assign: Ass
   ({ input: worker, receive }) => receive(({ assign }) => worker.apply(assign)),
 );
 
-/** Wraps a state machine as a supervised part. Its logic is built once, so it gets a getter for the current incarnation's scope. */
+/**
+ * Wraps a state machine as a "part", which is a supervised child actor of the agent. Each restart of a part has a new scope (an abort
+ * signal), but the machine's logic is built only once. So `logicOf` receives a getter for the current scope.
+ */
 function scopedPart(logicOf: (scope: () => AbortSignal) => Part['logic']): Part {
   let current = new AbortController().signal;
   const input = (scope: AbortSignal): void => {
@@ -192,7 +195,7 @@ export class Agent {
     await this.#end();
   }
 
-  /** Closes the session and notifies the leader, at most once. The caller must call `stop` afterwards. */
+  /** Closes the session and notifies the leader, at most once. The tasks are not affected. The caller must call `stop` afterwards. */
   announceStop(): Promise<void> {
     this.#stopAnnounced ??= this.#announceStop();
     return this.#stopAnnounced;
@@ -204,7 +207,7 @@ export class Agent {
       await notifyStop(this.#options);
   }
 
-  /** Reports whether the leader should expect this node back. It should not if the machine is shutting down, which stops its containers. */
+  /** Reports whether the leader should expect this node back. Returns false during a machine shutdown, which stops the containers. */
   async #isExpectedBack(): Promise<boolean> {
     const { isShuttingDown, log } = this.#options;
     try {
@@ -279,11 +282,15 @@ export class Agent {
     return this.#options.bus.isConnected();
   }
 
-  /** Opens a new session if the node's description has changed, because its first request, the "hello", carries that. Tasks continue. */
+  /**
+   * Opens a new session if the node's description has changed, because only a session's first request, the "hello", carries the
+   * description. Tasks keep running.
+   */
   refresh(): void {
     this.#supervisor.send('session', { type: 'refresh' });
   }
 
+  /** Passes on the root CA certificates and the managers' addresses. A change renews the tasks' bus credentials. */
   setMembership(membership: Membership): void {
     this.#credentials?.setMembership(membership);
   }

@@ -68,6 +68,12 @@ export class FeedHandler<Open extends Opening> {
     else feed.send({ type: request.ask, reply });
   }
 
+  /**
+   * Opens a stream and replies to the manager:
+   * - If the stream is complete (`whole`) within `wholeWaitMs`, the reply contains all data, and the stream is closed.
+   * - If the stream has `ready`, the reply waits for that promise, and reports a rejection as an error.
+   * - Otherwise the reply only confirms that the stream is open.
+   */
   #open(request: Open, reply: (response: FeedResponse) => void): void {
     const { max, name, open } = this.#kind;
     const replyOpened = (): void =>
@@ -108,12 +114,14 @@ export class FeedHandler<Open extends Opening> {
   }
 }
 
+/** The actor that passes each message in its mailbox to a `FeedHandler`. */
 export const feedHandlerLogic = fromCallback<Message, Pick<FeedHandler<Opening>, 'handle'>>(
   ({ input: handler, receive }) => {
     receive(({ body, reply }) => handler.handle(body, (response) => reply?.(response)));
   },
 );
 
+/** Builds the error response to a request for a stream. */
 export const refusal = (code: FaultCode, message: string): FeedResponse => ({
   ok: false,
   error: { code, message, origin: 'manager' },

@@ -124,7 +124,9 @@ const outOfOrder: FeedResponse = {
   error: { code: 'NotFound', message: 'that response is no longer stored', origin: 'manager' },
 };
 
+/** Returns `feedMachine` with its actions and guards bound to one stream. */
 export const feedLogic = (ports: () => StreamPorts) => {
+  // The request that is held until data arrives or its `holdMs` has passed.
   let waiting: NextRequest | undefined;
   return feedMachine.provide({
     actors: {

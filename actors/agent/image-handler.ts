@@ -98,7 +98,7 @@ export class ImageHandler {
     return removed;
   }
 
-  /** Forgets the oldest transfer that has ended if there are too many. */
+  /** At the limit of transfers, forgets the oldest transfer that has ended. Throws if all transfers are still running. */
   #evictFinishedPush(): void {
     if (this.#pushes.size < limits.imagePushesMax) return;
     const ended = [...this.#pushes].find(([, { state }]) => state.state !== 'fetching');
@@ -127,7 +127,7 @@ export class ImageHandler {
     this.#evictFinishedPush();
     const push: Push = { sources, state: initialPushState };
     this.#pushes.set(image, push);
-    // The last argument, `isForced`, gives this image the name even if a newer image has it.
+    // The last argument, `isForced`, tags the fetched image with this name even if the name belongs to a newer image on this node.
     this.#images
       .fetch(
         image,

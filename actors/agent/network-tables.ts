@@ -30,19 +30,23 @@ const compareEveryMs = 30_000;
 /**
  * Keeps this node's copies of the network tables in sync with the leader, and passes them to the netplane, which configures the host.
  * A table holds one network's rows, such as its nodes and tasks. A digest mismatch reveals missing rows, which are then requested.
+ * A table's `index` is the state log record that the table corresponds to. It is undefined while the table is incomplete.
  */
 export class NetworkTables {
   readonly #ports: NetworkTablesPorts;
   readonly #tables = new Map<string, LocalTable>();
-  /** Tables with missing rows; the first one is requested. */
+  /** IDs of the networks whose tables lack rows. Rows are requested for one table at a time, in this order. */
   readonly #incomplete = new Set<string>();
   /** Whether the list of the node's networks should be requested. */
   #isListDue = false;
-  /** Whether a leader responds: there is a session, or a message about a table came since the last one. */
+  /** Whether a leader responds: a session is open, or a message about a table has arrived since the last session closed. */
   #hasLeader = false;
-  /** Before its first session, this machine may be a clone, which would take the original's traffic with the same WireGuard key. */
+  /**
+   * Whether a session has ever been open. Until then tables are ignored, because this machine may be a clone of another node. A clone has
+   * the same WireGuard key, so it would take the original node's traffic.
+   */
   #hadSession = false;
-  /** Runs until the timeout of a request, otherwise until the next comparison. */
+  /** While a request is pending, the timer of its timeout. Otherwise the timer of the next comparison with the leader's tables. */
   #timer: number | undefined;
   #isRequestPending = false;
   #failures = 0;
@@ -82,7 +86,8 @@ export class NetworkTables {
     const update = networkUpdateFrom(body);
     if (update === undefined) return this.#ports.log('tables_not_understood', {}, 'warn');
     if (!this.#hadSession || this.#ports.gate.isStale(update)) return;
-    // Tables are accepted without a session, which needs a state log write, because other nodes wait until this one has them.
+    // Tables are accepted between two sessions too. A new session needs a state log write, and meanwhile other nodes would be waiting
+    // for this node to apply the tables.
     this.#hasLeader = true;
     switch (update.about) {
       case 'tables':
@@ -131,7 +136,7 @@ export class NetworkTables {
     const { networkId, since, index, digest, change } = update;
     const table = this.#tables.get(networkId);
     if (table === undefined) return this.#markIncomplete(networkId);
-    if (table.index === undefined) return; // the requested rows will include it
+    if (table.index === undefined) return; // the requested rows will include this change
     // The leader repeats a change until it is acknowledged.
     if (index <= table.index) return this.#confirm(networkId, table, table.index);
     if (since === table.index) table.applyChange(changeFrom(change));
@@ -151,7 +156,7 @@ export class NetworkTables {
       const change = table.takeChanges(networkId);
       if (change !== undefined) {
         appliedNetworkIds.add(networkId);
-        // the result is dropped, because it would contain all earlier results
+        // The array from `Promise.all` is discarded, because each array would keep all earlier arrays in memory.
         table.applied = Promise.all([table.applied, netplane.apply(change)]).then(() => undefined);
       }
     }

@@ -47,6 +47,7 @@ export class Prefetcher {
     return respond(reply, async () => ({ fetch: await this.#report(body) }));
   }
 
+  /** Starts the requested transfer unless it is known, waits up to `holdMs` for its end, and returns its result or its progress. */
   async #report(body: unknown): Promise<FetchReport> {
     const { clock, scope } = this.#ports;
     const request = prefetchRequestFrom(body);
@@ -69,6 +70,7 @@ export class Prefetcher {
     return result ?? { state: 'fetching', bytes: pull.bytes(), percent };
   }
 
+  /** Starts a transfer. At the limit of transfers, a finished transfer is forgotten. Returns undefined if all are still running. */
   #begin(key: string, request: PrefetchRequest): Transfer | undefined {
     const { executor, clock } = this.#ports;
     if (this.#transfers.size >= limits.imagePushesMax) {

@@ -5,7 +5,7 @@ import type { Clock } from '../../lib/clock.ts';
 
 export interface ProbePorts {
   readonly clock: Pick<Clock, 'now'>;
-  /** Sends one probe through a proxy. Rejects if no proxy has sent it, which reveals nothing about the task. */
+  /** Sends one probe through a proxy. Rejects if no proxy could send the probe, in which case nothing is learned about the task. */
   readonly sendProbe: (isMalformed: boolean) => Promise<ProbeResult>;
   readonly onResponse: (response: PortResponse) => void;
 }
@@ -23,8 +23,9 @@ const record = { type: 'record', params: ({ event }: Outcome) => event.output } 
 
 /**
  * Probes one port of a routed task (a backend of the HTTPS proxy) through a proxy, to learn whether it responds to HTTP requests.
- * The event `again` triggers a probe at once. Among the values of `response.state`, `awaited` means that the port has not responded yet,
- * and `given` that it has. `isServerUp` means that the HTTP server responds although the application behind it does not.
+ * The event `again` triggers a probe at once. `response.state` is `awaited` until the port has responded, and `given` once it has
+ * responded. `isServerUp` means that the HTTP server responds, although the application behind the server is silent.
+ * After a probe, the machine reports the result and pauses for `restMs` in the state `resting`.
  */
 export const probeMachine = setup({
   types: {
@@ -70,7 +71,7 @@ export const probeMachine = setup({
       },
       on: { again: '.twice' },
       // The first probe stays open in all child states, because a slow application will still respond to it. An application that was not
-      // ready when it arrived may respond only to a later one, which `twice` sends.
+      // ready when the first probe arrived may respond only to a later probe, which the state `twice` sends.
       initial: 'once',
       states: {
         once: {
@@ -83,8 +84,8 @@ export const probeMachine = setup({
             ],
           },
         },
-        // Sends a malformed request, which a server rejects without the application, but only if it has a free worker. Waiting for that
-        // keeps further probes from piling up in the server's queue.
+        // Sends a malformed request, which an HTTP server rejects without calling the application. The server needs a free worker for
+        // that, so waiting for the rejection keeps further probes from piling up in the server's queue.
         malformed: {
           entry: [{ type: 'note', params: {} }, 'report'],
           invoke: {

@@ -41,6 +41,7 @@ export class Reporter implements StatusReporter {
     return this.#pending.size;
   }
 
+  /** Queues a task's status for the leader. It replaces the task's unacknowledged status, and cancels the repeat of a note. */
   report(taskId: string, status: TaskStatus): void {
     if (this.#closed) return;
     this.#ports.clock.clearTimeout(this.#repeats.get(taskId));
@@ -51,7 +52,10 @@ export class Reporter implements StatusReporter {
     this.#dueWithin(isIntermediateState ? this.#pace.stepMs : this.#pace.resultMs);
   }
 
-  /** Reports what a task waits for. The leader drops a note that follows another status too closely, so the last one is sent twice. */
+  /**
+   * Reports a "note": a status that shows what a task waits for. The leader drops a note that follows another status too closely. So the
+   * note is sent again after a delay, unless the task has a newer status by then.
+   */
   note(taskId: string, status: TaskStatus): void {
     if (this.#closed) return;
     this.report(taskId, status);

@@ -54,7 +54,7 @@ export type SessionEvent =
 
 export interface SessionContext {
   readonly session: string;
-  /** The session ID of the last hello, which is the one that the leader knows until the next hello. */
+  /** The session ID that the last hello carried. Heartbeats between two sessions use it, because the leader still knows that ID. */
   readonly lastSession: string;
   /** Number of the last assignment; 0 before the full set. */
   readonly seq: number;
@@ -85,7 +85,10 @@ export function untilHeartbeat(ms: number, wallNow: number): number {
   return Math.round(at / heartbeatMomentMs) * heartbeatMomentMs - wallNow;
 }
 
-/** Calls `end` when the scope is aborted or the returned function is called. That removes the listener, as the scope outlives sessions. */
+/**
+ * Calls `end` when the scope is aborted or the returned function is called. Both remove the abort listener, because the scope outlives
+ * sessions and would otherwise collect listeners.
+ */
 function onScopeEnd(scope: AbortSignal, end: () => void): () => void {
   const close = (): void => {
     scope.removeEventListener('abort', close);
@@ -153,7 +156,7 @@ function repeat(
   return onScopeEnd(scope(), () => clock.clearTimeout(timer));
 }
 
-/** Sends heartbeats until it is stopped, and one after each assignment: the leader waits for it before it sends the next one. */
+/** Sends periodic heartbeats, and an extra heartbeat after each assignment. The leader waits for it before the next assignment. */
 const heartbeats = (ports: SessionPorts) =>
   fromCallback<HeartbeatEvent, SessionContext>(({ input, receive }) => {
     let { seq } = input;
@@ -187,7 +190,7 @@ export type HelloResult =
   | Extract<HelloReply, { readonly ok: true }>
   | { readonly ok: false; readonly isDisconnected: boolean };
 
-/** Sends a hello and reports why it fails. */
+/** Sends a hello and resolves with the outcome. Logs a refusal or a missing reply, and calls `onCloned` if this node is a clone. */
 const hello = (ports: SessionPorts) =>
   fromPromise<HelloResult, SessionContext>(async ({ input, signal }) => {
     const { bus, nodeId, gate, featureLevel, log } = ports;
@@ -223,6 +226,7 @@ const hello = (ports: SessionPorts) =>
     return { ok: false, isDisconnected: false };
   });
 
+/** Returns the actors that the session machine invokes, bound to the agent's ports. */
 export const sessionActors = (ports: SessionPorts) => ({
   busEvents: busEvents(ports),
   heartbeats: heartbeats(ports),

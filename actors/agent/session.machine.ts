@@ -19,7 +19,7 @@ const describeEveryMs = 20_000;
 /** Timeouts of a description and of the full set, ms. */
 const describeLimitMs = searchMs.description;
 const fullSetLimitMs = 5_000;
-/** How long a hello waits for a new description, ms. It is then sent with the previous one, and the new one follows. */
+/** How long a hello waits for a new description, ms. The hello is then sent with the previous description (see `postpone`). */
 const describeWaitMs = 1_000;
 
 const connection = ({ event }: { event: Extract<SessionEvent, { type: 'bus' }> }) => event;
@@ -30,10 +30,13 @@ const outputOf = ({ event }: { event: { output: HelloResult } }) => event.output
 
 /**
  * The node's session with the leader. It opens with a "hello" request, which carries the node's description. The leader then sends the
- * "full set" of the node's task assignments, followed by numbered increments, and the node sends heartbeats. Every
- * failure (a gap, another session's assignment) leads to another hello after a pause that grows. A newer leader, a request for a
- * hello and a lost connection are not failures: after planned events, such as a renewed certificate or a manager that stops, a
- * node must be back before the leader declares it down.
+ * "full set" of the node's task assignments, followed by numbered increments, and the node sends heartbeats.
+ *
+ * The states are `connecting` (no bus connection), `greeting` (pause, describe the node, send the hello) and `active` (in session).
+ *
+ * A failure, such as a gap in the numbers or another session's assignment, leads to a new hello after a pause that grows with each
+ * failure. A newer leader, the leader's request for a hello and a lost connection do not count as failures. They follow planned events,
+ * such as a renewed certificate or a manager that stops, and the node must be back before the leader declares it down.
  */
 export const sessionMachine = setup({
   types: { context: {} as SessionContext, events: {} as SessionEvent },
@@ -129,7 +132,7 @@ export const sessionMachine = setup({
   states: {
     connecting: { on: { notice: {}, resync: {} } },
     greeting: {
-      // A hello can wait long for the engine or the leader's disk. The node is alive all the same.
+      // A hello can wait long for the engine or the leader's disk. Heartbeats continue meanwhile, so that the node is not declared down.
       invoke: {
         src: 'keepAlive',
         input: ({ context, self }) => ({
@@ -150,7 +153,7 @@ export const sessionMachine = setup({
               actions: { type: 'describeNode', params: ({ event }) => event.output },
             },
             onError: [
-              { guard: 'isDescribed', target: 'hailing' }, // the engine is away, the node is not
+              { guard: 'isDescribed', target: 'hailing' }, // the engine has failed, so the hello carries the previous description
               {
                 target: 'pausing',
                 actions: [
@@ -223,6 +226,7 @@ export const sessionMachine = setup({
         ],
       },
       after: {
+        // A session that has received no assignment by now has failed. Any other session counts as stable, which resets the backoff.
         fullSetLimit: [
           { guard: 'hasNoFullSet', target: 'greeting', actions: 'countFailure' },
           { actions: 'forgetFailures' },
@@ -257,6 +261,7 @@ export const sessionMachine = setup({
   },
 });
 
+/** Returns `sessionMachine` with its actors and actions bound to the agent's ports. */
 export const sessionLogic = (ports: SessionPorts) => {
   const { gate, newId, random, onAssign, onSession, log } = ports;
   return sessionMachine.provide({

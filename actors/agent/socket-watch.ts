@@ -30,7 +30,8 @@ const fallbackVerdict: SocketsVerdict = { isReady: true, mustWait: false };
 
 /**
  * Polls the sockets of one routed task (a backend of the HTTPS proxy), and reports their changes to the leader. The leader's verdict
- * states whether the task is ready, whether a rollout must wait for it, and which ports to probe.
+ * states whether the task is ready (`isReady`), whether a rollout must wait for the task (`mustWait`), and which ports to probe.
+ * A probe is an HTTP request that a proxy sends to the task. A task is "silent" while a probed port does not respond.
  */
 export class SocketWatch {
   readonly task: Task;
@@ -39,24 +40,31 @@ export class SocketWatch {
   readonly #onListed: () => unknown;
   #routed: RoutedTask | undefined;
   readonly #probes: Supervisor;
-  /** The probe result of each port. Its `state` is `awaited` before the first response and `given` after it. `isNew`: no result yet. */
+  /** The probe result of each port. `state` is `awaited` until the port responds, and then `given`. `isNew` means no result yet. */
   #responses: readonly PortResponse[];
-  /** `probes` and `hasSuccessor` of the previous verdict. The latter means that an update depends on whether the task is still silent. */
+  /**
+   * The fields `probes` and `hasSuccessor` of the previous verdict. When either changes, all ports are probed again at once.
+   * `hasSuccessor` means that an update depends on whether this task is still silent.
+   */
   #lastProbeOrders: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
   readonly #checked = new ChangeSignal();
   readonly #wakeUp = new ChangeSignal();
+  /** The last report to the leader. Initially the report that came with the task's assignment. */
   #last: TaskSockets | undefined;
+  /** When the sockets last changed, or were last reported as closed (`closeFor`), on the clock, ms. */
   #changedAt: number;
   /** The leader's response to `#last`. Undefined until the leader has accepted that report. */
   #verdict: SocketsVerdict | undefined;
+  /** Whether any verdict so far has found the task ready. */
   #wasReady = false;
   /** Whether the leader's latest verdict made the rollout wait for the task. */
   #wasRolloutWaiting: boolean;
   /** The latest error, and since when the checks have been failing. */
   #failure: { readonly error: string; readonly since: number } | undefined;
   #hasExited = false;
+  /** Until when the task is reported as having no listeners (`closeFor`), on the clock, ms. */
   #closedUntil = -Infinity;
 
   constructor(
@@ -77,6 +85,7 @@ export class SocketWatch {
     this.#changedAt = ports.clock.now();
   }
 
+  /** Checks and reports the sockets repeatedly, until `stop` is called or the container has exited. */
   async run(): Promise<void> {
     const { clock, log } = this.#ports;
     const { signal } = this.#end;
@@ -90,13 +99,13 @@ export class SocketWatch {
         this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
       this.#checked.notify();
-      // An unresponsive task polls faster, because only a verdict informs it of its successor or of a new label.
+      // A silent task is polled faster, because this node learns of the task's successor or of a changed label only from a verdict.
       const isSilent = this.#responses.some(({ state, isNew }) => state !== 'given' && !isNew);
       const { isReady, mustWait } = this.#verdict ?? {};
       const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
       const ms = pollMs(pace, clock.now() - this.#changedAt);
-      // The pause is skipped if a probe result has changed since the last report, so that the leader gets it at once. That does not apply
-      // after a failed check or a rejected report, where it would cause a busy loop.
+      // The pause is skipped if a probe result has changed since the last report, so that the leader gets the result at once. After a
+      // failed check or a rejected report the pause is never skipped, because that would cause a busy loop.
       if (
         this.#failure !== undefined ||
         this.#verdict === fallbackVerdict ||
@@ -179,7 +188,10 @@ export class SocketWatch {
     if (this.#verdict) this.#syncProbes(this.#verdict);
   }
 
-  /** Runs a probe for each port that the leader names. Until then, the responses are those that an earlier agent has reported. */
+  /**
+   * Runs one probe actor for each port in the verdict, and stops the actors of other ports. Until a verdict lists the ports, `#responses`
+   * keeps the results that an earlier agent has reported.
+   */
   #syncProbes({ probes, hasSuccessor }: SocketsVerdict): void {
     if (probes === undefined) return;
     const { clock, log } = this.#ports;
@@ -221,6 +233,7 @@ export class SocketWatch {
     return reply.isClosed ? 'closed' : reply.isSilent ? 'silence' : 'response';
   }
 
+  /** Sends the sockets to the leader and returns its verdict. Returns undefined without a reply, or after an error that may pass. */
   async #report(sockets: TaskSockets): Promise<SocketsVerdict | undefined> {
     const { bus, nodeId } = this.#ports;
     const reply = await bus

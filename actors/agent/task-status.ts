@@ -32,7 +32,7 @@ export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ende
 
 /**
  * Decides how a task continues. A container is never started twice, even if a user started it the first time. A task that has reached
- * `starting` gets no new container either: if its own has disappeared, the result is `gone`.
+ * `starting` gets no new container either: if the task's container has disappeared, the result is `gone`.
  * `isAdvance(a, b)` means that the state `a` comes before `b`.
  * @param state the furthest state that the leader or this agent knows
  * @param stop whether the task should end in any case
@@ -90,7 +90,12 @@ export function liveStatus(
   };
 }
 
-/** Returns a task's final status, or undefined if the leader already knows of one. As in Swarm, a failure keeps the last message. */
+/**
+ * Returns a task's final status, or undefined if `last` is already at least as far. The state is:
+ * - `failed` or `rejected`, if `end.failure` is set or the container exited by itself with an error. As in Swarm, the last message stays.
+ * - `shutdown`, if the task was stopped.
+ * - `complete` otherwise.
+ */
 export function endStatus(last: Progress, end: End): Progress | undefined {
   const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
   const exit = end.error instanceof EarlyExit ? end.error.exit : end.exit;
@@ -143,9 +148,13 @@ const reasonCodes = new Map<ContainerExit['reason'], TaskStatus['reason']>([
   ['out of memory', 'out-of-memory'],
 ]);
 
+/** Returns an error's text, cut to the maximum length of a status text. */
 export const shortErrorText = (error: unknown): string => shorten(errorText(error));
 
-/** Returns the text of a task's error for its status or the log. It is shortened last, because a truncated value is harder to recognize. */
+/**
+ * Returns the text of a task's error for its status or the log. The text is shortened only after `taskErrorText` has processed it,
+ * because a truncated value is harder to recognize.
+ */
 export const failureText = (task: Task, error: unknown): string =>
   shorten(taskErrorText(task, error));
 

@@ -73,7 +73,7 @@ export const notifyLeave = (ports: UplinkPorts): Promise<void> =>
 /** Notifies the leader that the daemon is stopping. It gives up soon, because a service manager waits for the exit. Never rejects. */
 export const notifyStop = (ports: UplinkPorts): Promise<void> =>
   notifyWithRetry(ports, 'beat', { session: '', stops: true } satisfies Heartbeat, {
-    // a new leader ignores it until it has the lease
+    // The timeout is short, so that the notice is repeated soon. A new leader ignores the notice until it has the lease.
     timeoutMs: 300,
     wholeMs: 2_000,
     notTaken: 'stop_not_taken',
@@ -126,7 +126,7 @@ export async function requestAttachment(
     netplane.attach({ ...task, spec }, scope),
     makeLocal(task, scope),
   ]);
-  // both are in the order of the spec
+  // Both lists are in the order of the spec's networks, so each network takes the next entry from the list of its kind.
   const [overlays, locals] = [Object.entries(place?.endpoints ?? {}), [...names]];
   const isLocal = new Set(localNetworks(task));
   const endpoints = clusterNetworks(task.spec).map((id): [string, ChosenEndpoint | undefined] => {

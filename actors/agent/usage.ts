@@ -78,7 +78,7 @@ const connectionCounts = (
     open: counts.get(id) ?? 0,
   }));
 
-/** Splits a report into parts of bounded size. An empty `connections` list is still sent, to show that this node counts them. */
+/** Splits a report into parts of bounded size. An empty `connections` list is still sent, to show that this node counts connections. */
 function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport> {
   const sizes = [limits.taskUsagesSentMax, limits.servicesCountedMax] as const;
   const parts = Math.max(

@@ -35,7 +35,7 @@ export interface WorkerPorts extends AgentPartPorts {
 
 interface Entry {
   task: Task;
-  /** Whether its spec is known: ended tasks are assigned without it. */
+  /** Whether `task` includes its spec. The leader assigns ended tasks without their specs. */
   isWhole: boolean;
   /** The furthest known status. */
   status: TaskStatus;
@@ -46,8 +46,9 @@ interface Entry {
   grace?: HealthGrace;
   /** The calls of the actor's present incarnation. */
   calls?: TaskEngine['calls'];
-  /** Whether it is no longer assigned: its container is removed when it has stopped. */
+  /** Whether the task is no longer assigned to this node. Its container is then removed once the container has stopped. */
   leaving: boolean;
+  /** Whether an actor of this task has crashed (see `#exited`). */
   crashed: boolean;
   /** The trace span from the assignment until the task runs or has ended. Undefined if the assignment is not traced. */
   span: TraceSpan | undefined;
@@ -60,6 +61,11 @@ const failRetryMs = 30_000;
 /**
  * Runs the tasks assigned to this node: an actor for each live task, and the last status of each ended one. In each session, the leader
  * first sends the "full set" of assignments, in numbered parts, and then increments.
+ *
+ * A task is cleaned up in one of three ways:
+ * - Drop: the task is no longer assigned, so its container is stopped and removed.
+ * - Release: a failed task is kept for its logs, so its container stays and only its other resources are freed.
+ * - Sweep: after each full set, "orphans" are removed. An orphan is a task container whose task this worker does not know.
  */
 export class Worker {
   readonly #ports: WorkerPorts;
@@ -111,17 +117,17 @@ export class Worker {
       if (entry !== undefined) this.#drop(entry);
     }
     if (full && !more) this.#finishFullSet();
-    // `isEvidence` marks the one failed task that a service keeps for its logs. Those in a full set are released when it is complete.
+    // `isEvidence` marks the one failed task that a service keeps for its logs. In a full set, `#finishFullSet` releases such tasks.
     if (!full) for (const { id, isEvidence } of ended) if (isEvidence) this.#release(id);
   }
 
-  /** Drops the tasks that the full set did not contain. */
+  /** Drops the tasks that the full set did not contain, releases the kept failed tasks, and starts a sweep for orphans. */
   #finishFullSet(): void {
     for (const entry of this.#entries.values())
       if (this.#fullSet?.has(entry.task.id) === false) this.#drop(entry);
     this.#fullSet = undefined;
     this.#hasFullSet = true;
-    // Only now do the hooks know what the other tasks use.
+    // Kept tasks are released only after the full set, because only then do the hooks know which resources the other tasks still use.
     for (const id of this.keptTaskIds()) this.#release(id);
     background(this.#sweep(), this.#ports.log, 'orphans_not_removed');
   }
@@ -202,7 +208,7 @@ export class Worker {
     entry.task = isWhole
       ? task
       : { ...previousTask, status, desired, ...(isEvidence && { isEvidence }) };
-    // The leader may have lost a status that it once acknowledged, after a restore or `--force-new-cluster`. It is then reported again.
+    // After a restore or `--force-new-cluster`, the leader may lack a status that it once acknowledged. That status is reported again.
     const hasOtherHealth =
       entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
     const isLeaderBehind =
@@ -227,6 +233,7 @@ export class Worker {
     if (!hasEndedOnNode(task)) this.#start(entry);
   }
 
+  /** Returns the task's grace period for failing health checks, and creates it on first use. */
   #graceOf(entry: Entry): HealthGrace {
     const { clock, wallNow } = this.#ports;
     const report = (status: TaskStatus): void => this.#report(entry.task.id, status);
@@ -283,7 +290,12 @@ export class Worker {
     else this.#ports.log(hasFailed ? 'task_failed' : event, fields, 'warn');
   }
 
-  /** Handles the exit of a task's actor. After a crash, a second actor stops the container. If that crashes too, the worker removes it. */
+  /**
+   * Handles the exit of a task's actor:
+   * - After the first crash, a second actor is started, which stops the container and reports the failure.
+   * - Otherwise, if the task is no longer assigned, its container is removed.
+   * - Otherwise, after a second crash, the worker itself removes the container and reports the failure.
+   */
   #exited(id: string, exit: ChildExit): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;

@@ -54,8 +54,9 @@ export class CredentialsHook implements TaskHook {
   }
 
   /**
-   * Renews an adopted task's credentials at once, because the previous agent may have missed a change or written half of it. It also
-   * renews those of a task that lost its access while this node was down (`strandedAt`).
+   * Renews the credentials of a task at once in two cases:
+   * - The task was adopted from the previous agent, which may have missed a change or left the files half written.
+   * - `strandedAt` has changed, which means that the leader revoked the task's credentials while this node was down.
    */
   async assigned({ id, serviceLabels, strandedAt }: Task): Promise<void> {
     const isCurrent = this.#renewals.has(id) && this.#renewals.get(id)?.strandedAt === strandedAt;

@@ -91,6 +91,7 @@ export class ForwardsHook implements TaskHook {
     );
   }
 
+  /** Polls the task's listening sockets and updates its forwarding rules, until the watch ends. */
   async #run(task: Task, watch: Watch): Promise<void> {
     const { clock, log } = this.#ports;
     const namespace = this.#open(task.id);
@@ -100,14 +101,14 @@ export class ForwardsHook implements TaskHook {
     let lastError = '';
     let startedAt: number | undefined;
     for (;;) {
-      // A start during the previous check needs another one at once.
+      // The pause is skipped if the task or a sidecar has started during the previous check, so that the next check follows at once.
       if (startedAt === watch.startedAt)
         await this.#pause(watch, pollMs(paces[pace], clock.now() - (startedAt ?? createdAt)));
       if (watch.end.signal.aborted) return;
       ({ startedAt } = watch);
       try {
         const listeners = await namespace.listeners();
-        // Undefined means that no container runs: it has exited, unless it has yet to start.
+        // Undefined means that no container runs. If the task had started, its container has exited, so the watch ends.
         if (listeners === undefined && startedAt !== undefined) return await this.removed(task.id);
         const forwards = portForwards(task, listeners ?? []);
         // Rules outlast their listeners, so that a program that restarts in its container is reachable at once.

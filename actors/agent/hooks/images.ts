@@ -50,8 +50,13 @@ export class ImagesHook implements TaskHook {
   }
 
   /**
-   * Gets the task's pinned build from this engine or from other nodes, and waits while nobody has it. Resolves with undefined if the image
-   * should be looked up by name instead: no pin is for this node's platform, or the registry has served the image.
+   * Gets the task's pinned build. Resolves with undefined if the image should be looked up by name instead, as when the service has no
+   * pin for this node's platform. Otherwise each attempt goes through these steps:
+   * - If this engine has the build, it is the result.
+   * - If the leader cannot be queried for nodes that have the build, the attempt is repeated after a pause.
+   * - If the build can be fetched from other nodes, it is the result.
+   * - If the registry serves the image, the result is undefined.
+   * - If a node has the build but the transfer has failed, the task fails. If no node has the build, the attempt is repeated after a pause.
    */
   async pinnedImage(
     task: Task,
@@ -98,7 +103,7 @@ export class ImagesHook implements TaskHook {
     }
   }
 
-  /** Returns a function that pauses before the next attempt, and shows its reason if that is new. */
+  /** Returns a function that pauses before the next attempt. The function shows each new reason for waiting in the task's status. */
   #waiter(
     task: Task,
     scope: AbortSignal,
@@ -124,7 +129,7 @@ export class ImagesHook implements TaskHook {
     const { clock, note } = this.#ports;
     const { Image: image } = task.spec.ContainerSpec;
     let latestSources = initialSources;
-    // The transfer refreshes its sources periodically. They are limited to the builds that the first ones have.
+    // The transfer refreshes its source nodes periodically. A new source must have the same build as one of `initialSources`.
     const sources = async (): Promise<readonly ImageSource[]> => {
       const found = await this.#search(task, initialSources);
       if (found.sources.length > 0) latestSources = found.sources;

@@ -13,10 +13,10 @@ import { sendToLeader, type WaitingPorts } from '../uplink.ts';
 
 type NetworksHookPorts = Omit<WaitingPorts, 'note'> & Partial<WaitingPorts>;
 
-/** Timeout of a request to add a task to load balancing, which all nodes must apply, and the pause before the next one, ms. */
+/** Timeout of a request to add a task to load balancing on all nodes, and the pause before the request is repeated, ms. */
 const startLimitMs = 5_000;
 const retryMs = 500;
-/** Longest delay of a stop, ms: longer than the leader waits for the nodes. */
+/** Timeout of a request to take a stopping task out of load balancing, ms. It is longer than the leader's own wait for the nodes. */
 const stopLimitMs = 4_000;
 /** Time for HTTPS proxies to drop a task, ms. */
 export const dropMs = 3_000;
@@ -91,7 +91,7 @@ export class NetworksHook implements TaskHook {
     this.#netplane.detach(taskId);
   }
 
-  /** Attaches the task to its networks. A failure that will be retried is shown in the task's status, unless it is shown already. */
+  /** Attaches the task to its networks. A retryable error is shown in the task's status, unless the same error is shown already. */
   #attach(task: Task, { root }: ContainerHost, scope: AbortSignal): ReturnType<Netplane['attach']> {
     return this.#netplane.attach(task, scope, root).catch((error: unknown) => {
       const reason = `waiting for its networks: ${failureText(task, error)}`;
@@ -102,7 +102,7 @@ export class NetworksHook implements TaskHook {
     });
   }
 
-  /** Adds the task to load balancing. Resolves when all nodes send clients to it, or when it stops. Waits until there is a leader. */
+  /** Adds the task to load balancing, waiting for a leader. Resolves when all nodes send clients to the task, or when the task stops. */
   async #serve(taskId: string, scope: AbortSignal): Promise<void> {
     const { clock, hasSession } = this.#ports;
     while (this.#serving.get(taskId) === true) {

@@ -15,7 +15,10 @@ import type { ProxyConfig, ProxyHost } from '../ports/proxy.ts';
 import { checkProxy } from '../proxy-checks.ts';
 import { shortErrorText } from '../task-status.ts';
 
-/** How long a request waits for a change, and the pauses before the next one, ms. Traefik parses all sites after each write. */
+/**
+ * Timing of the long poll, ms. `wait` is how long a request waits for a change. The pause before the next request grows with the number
+ * of sites, because Traefik parses all sites after each write.
+ */
 const pollMs = { wait: 2_000, pause: 100, pausePerSite: 0.5 } as const;
 const initialPosition: SitesRequest = { feed: '', version: 0 };
 
@@ -32,7 +35,7 @@ export class ProxyHook implements TaskHook {
   /** The check loops of running proxies, by task ID. */
   readonly #checks = new Map<string, AbortController>();
   readonly #changes = new ChangeSignal();
-  /** Writes the configuration files, one write at a time. Calls of `next` during a write share the following one. */
+  /** Writes the configuration files, one write at a time. All calls of `next` during a write are served by one further write. */
   readonly #writes = new Rounds(async () => {
     const [host, config] = [await this.host(), this.#config];
     if (config === undefined) return;
@@ -42,10 +45,13 @@ export class ProxyHook implements TaskHook {
   });
   /** The last version of the sites that this node has received. Versions are valid within one `feed`, which changes with the leader. */
   #position = initialPosition;
+  /** The sites that the leader has sent, by host name. */
   #sites = new Map<string, Site>();
   /** Removed sites stay configured for a while, because a deploy that moves a domain may remove its route before it adds the new one. */
   #removed = new RemovedSites();
+  /** The latest complete configuration, which includes the recently removed sites. Undefined until the leader has sent all sites. */
   #config: ProxyConfig | undefined;
+  /** The sites in the last configuration that was written to the files. The check loops test these sites. */
   #written: readonly Site[] = [];
 
   constructor(ports: UplinkPorts, load: () => Promise<ProxyHost>) {
@@ -125,6 +131,7 @@ export class ProxyHook implements TaskHook {
     }
   }
 
+  /** Requests the next page of changed sites from the leader, and applies the configuration once it is complete. */
   async #poll(scope: AbortSignal): Promise<void> {
     const { bus, nodeId, clock } = this.#ports;
     const request = bus.request(subjects.agent(nodeId, 'sites'), this.#position, pollMs.wait);
@@ -146,6 +153,7 @@ export class ProxyHook implements TaskHook {
     await pause(clock, pollMs.pause + sites.length * pollMs.pausePerSite, scope);
   }
 
+  /** Rewrites the configuration without the removed sites whose time is up. */
   async #expireRemoved(config: ProxyConfig): Promise<void> {
     const sites = this.#withRemoved(config.sites.filter(({ host }) => this.#sites.has(host)));
     if (!sameData(sites, config.sites)) await this.#apply({ ...config, sites });

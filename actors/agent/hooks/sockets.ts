@@ -12,7 +12,10 @@ import { dropMs } from './networks.ts';
 
 /** How long a sidecar's stop is assumed to last, unless its replacement starts earlier, ms. */
 const sidecarStopMs = 15_000;
-/** How long a starting task waits while its sockets cannot be listed, ms. A `guarded` task then fails, and others count as running. */
+/**
+ * How long a starting task waits while its sockets cannot be listed, ms. Afterwards a `guarded` task (see `started`) fails, and any
+ * other task counts as running.
+ */
 const unlistedMs = { guarded: 30_000, others: 3_000 } as const;
 
 /**
@@ -38,11 +41,11 @@ export class SocketsHook implements TaskHook {
   }
 
   async started(task: Task, scope: AbortSignal): Promise<void> {
-    // A sidecar has an `owner`, whose network it shares. Now that it runs, the owner's ports are reported as open again.
+    // A sidecar shares the network of its `owner` task. Now that the sidecar runs, the owner's ports are reported as open again.
     this.#watches.get(task.owner?.id ?? '')?.closeFor(0);
     if (task.proxyRole !== 'backend') return;
-    // A task that a rolling update has created (`byUpdate`) must not replace a working one while its ports are unknown. But on a node
-    // that has never been able to list sockets, updates continue without that check.
+    // A task that a rolling update has created (`byUpdate`) is "guarded": it must not replace a working task while its own ports are
+    // unknown. But on a node that has never been able to list sockets, updates continue without that check.
     const isGuarded = task.byUpdate === true && this.#hasListed;
     const timeoutMs = isGuarded ? unlistedMs.guarded : unlistedMs.others;
     const outcome = await this.#watchOf(task).waitUntilPassed(timeoutMs, scope);
@@ -55,7 +58,7 @@ export class SocketsHook implements TaskHook {
       );
   }
 
-  /** Stops watching the task. For a sidecar, it also takes the owner out of the proxies, because the listeners may be the sidecar's. */
+  /** Stops watching the task. A stopping sidecar also takes its owner out of the proxies, because the sidecar may be what listens. */
   async stopping({ id, owner }: Task, scope: AbortSignal): Promise<void> {
     this.#watches.get(id)?.stop();
     const ownerWatch = this.#watches.get(owner?.id ?? '');
@@ -86,6 +89,7 @@ export class SocketsHook implements TaskHook {
     for (const watch of this.#watches.values()) watch.stop();
   }
 
+  /** Returns the task's socket watch. Creates and starts the watch if the task has none. */
   #watchOf(task: Task): SocketWatch {
     const known = this.#watches.get(task.id);
     if (known !== undefined) return known;

@@ -87,7 +87,7 @@ export class TaskHooks implements ControllerHooks {
     };
   }
 
-  /** Tries each hook in turn until one has fetched the image. If none has, it returns the first error, or `not-found` if there is none. */
+  /** Tries each hook in turn until the image is fetched. If all fail, returns the first error, or `not-found` if no hook had an error. */
   async image(task: Task, scope: AbortSignal): Promise<FetchResult> {
     let failure: FetchFailure = 'not-found';
     for (const hook of this.#hooks) {

@@ -10,6 +10,7 @@ import type { LocalNetworks } from './networks.ts';
 
 export type { LogQuery as LogOptions };
 
+/** The state in which the engine has a task's container. `created` means that the container has not been started. */
 export type FoundContainer =
   | { readonly kind: 'absent' }
   | { readonly kind: 'created'; readonly container: ContainerStatus }
@@ -61,6 +62,7 @@ export interface Controller {
   remove(scope: AbortSignal): Promise<void>;
 }
 
+/** A failed engine call. If it is `retryable`, the caller repeats the call later. Otherwise the task fails. */
 export class EngineError extends Error {
   override readonly name = 'EngineError';
   readonly retryable: boolean;
@@ -79,7 +81,7 @@ export class NoContainer extends EngineError {
   }
 }
 
-/** Created once: each task's stop aborts a call, and a new error costs more than the rest of that step. */
+/** One shared error object. Every stop of a task aborts a call, and creating an error costs more than the rest of that step. */
 const abortedCall = new EngineError('aborted', true);
 /** Returns the error for a call whose scope was aborted. It is `retryable`, so that it does not count as the task's failure. */
 export const abortedError = (): EngineError => abortedCall;
@@ -98,7 +100,7 @@ export interface ContainerUsage {
 
 /** The steps of pulling an image from its registry. */
 export interface ImagePull {
-  /** Pulls a tag's newest image, unless the registry is known to be unresponsive. Resolves with whether it did. */
+  /** Pulls a tag's newest image, unless the registry is known to be unresponsive. Resolves with whether the image was pulled. */
   refresh(scope: AbortSignal): Promise<boolean>;
   isPresent(scope: AbortSignal): Promise<boolean>;
   /** Pulls the image. Rejects if the engine is unavailable. */

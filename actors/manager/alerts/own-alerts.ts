@@ -25,7 +25,10 @@ interface OwnAlertsPorts
 
 const requestTimeoutMs = 2_000;
 
-/** Sends alerts that the leader cannot: for its absence, and for this manager's disk and certificate. They are kept in memory only. */
+/**
+ * Sends the alerts that the leader cannot send: that there is no leader, and that this manager has a problem with its disk or its
+ * certificate. The state of these alerts is kept in memory only.
+ */
 export class OwnAlerts {
   readonly #ports: OwnAlertsPorts;
   readonly #tracker = new AlertTracker();
@@ -72,6 +75,7 @@ export class OwnAlerts {
     this.#state = { open, targets: withResults({ open, targets }, results, wallNow()) };
   }
 
+  /** Returns the problems that this manager should report. Also records since when there has been no leader. */
   async #problems(): Promise<readonly Problem[]> {
     const { view, nodeId, wallNow, hasLeader, ownMetrics, report } = this.#ports;
     this.#leaderLostAt = hasLeader() ? undefined : (this.#leaderLostAt ?? wallNow());
@@ -80,7 +84,7 @@ export class OwnAlerts {
       report('alerts_not_watched', { error: errorText(error) }, 'warn'),
     );
     const known = compact({ ...metrics, view, leaderLostAt: this.#leaderLostAt });
-    // the leader reports a disk that the engine shares
+    // The engine may share this manager's disk. The leader reports a node that is marked `lowDisk`, so that alert is not repeated here.
     const found = clusterProblems(known, wallNow()).filter(
       ({ kind }) => kind !== 'disk-low' || !view.node(nodeId)?.lowDisk,
     );
@@ -99,7 +103,7 @@ export class OwnAlerts {
       .map((one) => withDefaults(view, one));
   }
 
-  /** Reports whether no manager with a lower ID is reachable. Among connected managers, only that one sends swarm-wide alerts. */
+  /** Reports whether this manager has the lowest ID among the reachable managers, and so should send the swarm-wide alerts. */
   async #hasLowestReachableId(): Promise<boolean> {
     const { view, bus, nodeId } = this.#ports;
     const requests = managersOf(view)

@@ -66,7 +66,8 @@ export class LeaderCommands {
   }
 
   /**
-   * Runs a command, even without the leader lease, in which case its result needs a record in the log. Rejects with the command's Fault.
+   * Runs a command. Without the leader lease, the result is returned only after a record in the log has proved that this manager still
+   * leads. Rejects with the command's Fault.
    * @param id names the command in its record
    */
   readonly run = async (name: string, body: unknown, id?: string): Promise<Committed<unknown>> => {
@@ -91,7 +92,7 @@ export class LeaderCommands {
     const cause = sender && { command: name, ...sender };
     const decide: DecideCommand = (view, ctx) =>
       decideOnce(command, view, { ...ctx, ...helpers, ...(ca && { ca }), networkPlugin }, body);
-    // A consumer's acknowledgement may wait briefly to share a record with other writes, which a record of its own would delay.
+    // A consumer's acknowledgement may wait briefly to share a record with other writes. A separate record would delay those writes.
     const done = await tracer.run(name, traceparentIn(body), {}, (traceparent) =>
       this.#propose(decide, { id, cause, traceparent, canWait: name === 'consumer.ack' }),
     );
@@ -103,8 +104,8 @@ export class LeaderCommands {
   };
 
   /**
-   * Renews a client's lease without a write, so that it need not wait for the records of a busy swarm. Returns undefined if the command
-   * has to be decided normally.
+   * Renews a client's lease without a write, so that the renewal need not wait for the records of a busy swarm. Returns undefined if the
+   * command has to be decided normally.
    */
   #renew(body: unknown): Committed<unknown> | undefined {
     const lease = this.#ports.leases.renew(body);
@@ -117,7 +118,10 @@ export class LeaderCommands {
       : undefined;
   }
 
-  /** Proposes a decision. If it would publish new ports, the nodes are first queried for programs that listen on them. */
+  /**
+   * Proposes a decision. If the decision would publish new ports, the first attempt is abandoned by throwing `UncheckedPorts`. The nodes
+   * are then queried for programs that listen on those ports, and the decision is proposed again unless a port is refused.
+   */
   async #propose(decide: DecideCommand, origin: Origin): Promise<Committed<unknown>> {
     const { committer } = this.#ports;
     try {

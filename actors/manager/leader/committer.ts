@@ -37,11 +37,14 @@ export interface CommitterPorts extends Pick<Runtime, 'clock' | 'wallNow' | 'new
   readonly replica: Replica;
   readonly nodeId: string;
   readonly generation: number;
-  /** Reports whether no other manager can have written, so that the local state is the newest. Otherwise only a record can prove that. */
+  /**
+   * Reports whether the local state is certainly the newest, because no other manager can have written. If this returns false, only a
+   * successful append proves that the state is the newest.
+   */
   readonly isNewest: () => boolean;
   /** Returns how long a record may be in flight before this leader steps down, ms. */
   readonly commitTimeoutMs: () => number;
-  /** Called when this leader is deposed: the log has another writer's record in place of its own, or accepts none. */
+  /** Called when this leader is deposed: the log has another writer's record in place of this leader's record, or accepts no records. */
   readonly onDeposed: () => void;
   /** Called when an invariant was violated while a record was built or applied. The committer has then stopped. */
   readonly onCrash: (error: unknown) => void;
@@ -81,7 +84,15 @@ const retry = { firstMs: 20, maxMs: 250 } as const;
 /** How long a deposed leader tries to learn the outcome of its last record, and waits for its replica to apply it, ms. */
 const outcomeSearchMs = 5_000;
 
-/** Writes the leader's decisions to the state log by group commit: proposals that arrive while a record is in flight form the next one. */
+/**
+ * Writes the leader's decisions to the state log by group commit. A record is "in flight" from its append until its outcome is known.
+ * The proposals that arrive meanwhile form the next record.
+ *
+ * Three methods end the committer. All refuse new and queued proposals, and they differ in what happens to the record in flight:
+ * - `finish` keeps writing the record, and resolves when the record has its outcome.
+ * - `retire` does not append the record again, but searches the log for it for up to `outcomeSearchMs`.
+ * - `stop` neither appends the record again nor keeps searching for it.
+ */
 export class Committer {
   readonly #ports: CommitterPorts;
   /** Returns the log's time, which decisions use, ms. */
@@ -118,7 +129,10 @@ export class Committer {
     return this.#epoch;
   }
 
-  /** Reports whether a condition is true whatever becomes of the record in flight. Returns false if only a record could prove that. */
+  /**
+   * Reports whether a condition holds both with and without the record in flight. Also returns false if the local state may be outdated,
+   * or if the committer is ending.
+   */
   isCertain(holds: (view: View) => boolean): boolean {
     const { replica, generation, isNewest } = this.#ports;
     if (this.#stopFault !== undefined || this.#isFinishing || !isNewest()) return false;
@@ -161,20 +175,20 @@ export class Committer {
     if (!this.#running) this.#run = this.#commitAll().catch(this.#ports.onCrash);
   }
 
-  /** Refuses proposals that no record has yet. Resolves when the record in flight has its outcome, however long that takes. */
+  /** Refuses new and queued proposals. Resolves when the record in flight has its outcome, however long that takes. */
   finish(): Promise<void> {
     this.#isFinishing = true;
     this.#refuseWaiting(noLeader());
     return this.#run;
   }
 
-  /** Refuses all proposals and applies no more records; the next catch-up brings those in the log. */
+  /** Refuses all proposals and applies no more records. A record that still reaches the log is applied by the replica's next catch-up. */
   stop(): void {
     this.#searchUntil = Number.NEGATIVE_INFINITY;
     this.#refuseAll();
   }
 
-  /** Stops accepting proposals. Unlike with `stop`, those in the record in flight still get their outcome, if it can be found. */
+  /** Refuses new and queued proposals. Unlike with `stop`, the proposals in flight still get their outcome if the log reveals it. */
   retire(): void {
     if (this.#stopFault !== undefined) return;
     this.#searchUntil = this.#ports.clock.now() + outcomeSearchMs;
@@ -256,7 +270,8 @@ export class Committer {
       replica.commit({ seq: index, data }, entry);
       return this.#settle(responses, index);
     }
-    // The committer has stopped and the journal may be closed, so it does not apply the record itself. The replica's next catch-up may.
+    // The committer has stopped and the replica's journal may be closed, so the record is not applied here. The callers still get their
+    // results if the replica's next catch-up applies the record in time.
     if (writeResult === 'written' && (await this.#isApplied(index)))
       return this.#settle(responses, index);
     // `noLeader` tells the caller that nothing was done, and `lostLeadership` that the outcome is unknown. A decision that threw gets
@@ -272,7 +287,7 @@ export class Committer {
     return replica.reached(index, clock, Math.max(0, this.#searchUntil - clock.now()));
   }
 
-  /** Decides the proposals that wait, as many as fit into one record. The next one is decided again for the next record. */
+  /** Decides as many queued proposals as fit into one record, and extends the draft. The first that does not fit is decided again later. */
   #decide(index: number, at: number): Decided {
     const responses: ProposalResponse[] = [];
     const changes: Change[] = [];
@@ -296,7 +311,7 @@ export class Committer {
           waiting.origin,
           freeBytes,
         );
-        // A decision that does not fit waits for the next record. If it is the first of this one, it can never fit.
+        // A decision that does not fit waits for the next record. If it does not even fit into an empty record, it is refused.
         if (decision === undefined && responses.length > 0) break;
         if (decision === undefined) throw tooLarge();
         const [first, count] = [changes.length, decision.changes.length];
@@ -311,7 +326,7 @@ export class Committer {
         responses.push({ waiting, error });
       }
       this.#queue.shift();
-      // Once a regular proposal is part of a record with changes, those that wait to share a record join it.
+      // Once the record has changes and contains a proposal without `canWait`, the piggybacking proposals are queued to join the record.
       if (changes.length === 0 || waiting.origin.canWait) continue;
       this.#piggybackUntil = this.#ports.clock.now() + piggybackWaitMs;
       this.#queue.push(...this.#piggybacking.splice(0));
@@ -319,7 +334,7 @@ export class Committer {
     return { responses, changes, packed, causes, traces };
   }
 
-  /** Adds one decision to the draft and to `changes`. One that cannot be applied leaves both unchanged. */
+  /** Adds one decision to the draft and to `changes`. If the decision cannot be applied, this throws and leaves both unchanged. */
   #extendDraft(tx: Transaction, changes: Change[]): void {
     if (tx.changes.length === 0) return;
     try {
@@ -332,7 +347,14 @@ export class Committer {
     }
   }
 
-  /** Appends a record, with retries. Every attempt sends the same bytes, so the log's record at `index` reveals the outcome. */
+  /**
+   * Appends a record, with retries. Every attempt sends the same bytes, so the log's record at `index` reveals the outcome.
+   * - If the append succeeds, or the log has these bytes at `index`, the result is `written`.
+   * - If the log has another writer's record there, this leader is deposed, and the result is `lost`.
+   * - A stopped committer no longer appends. It reads the log until `#searchUntil`, and then the result is `unknown`.
+   * - After `commitTimeoutMs` without an outcome, this leader is deposed, which stops the committer.
+   * - Between attempts, proposals that have been queued for `queueTimeoutMs` are refused.
+   */
   async #write(index: number, data: Uint8Array): Promise<WriteResult> {
     const { stateLog, clock, commitTimeoutMs } = this.#ports;
     const began = clock.now();

@@ -188,7 +188,7 @@ export class Leader {
     });
   }
 
-  /** Starts leading, from the store alone. The first plans find what the last leader left undone. */
+  /** Starts leading, with no other state than the store. The reconcilers' first runs ("plans") find what the last leader left undone. */
   start(): void {
     this.#ports.report('leading', { epoch: this.term.epoch, index: this.index() });
     this.#subscriptions.push(
@@ -214,7 +214,7 @@ export class Leader {
 
   /**
    * Notifies the other managers that they may elect a leader at once. Called after `end`.
-   * @param successor claims the lead at once, the others give it time
+   * @param successor the manager that should claim the lead at once; the other managers wait to give the successor time
    */
   abdicate(successor?: string): void {
     const { bus, nodeId, managers } = this.#ports;
@@ -268,7 +268,7 @@ export class Leader {
     };
   }
 
-  /** Runs a new dispatcher until the scope is aborted. Each one begins with the store, so that it misses nothing. */
+  /** Runs a new dispatcher until the scope is aborted. Every dispatcher starts from the store, so a restart misses no change. */
   async #dispatch(ports: DispatcherPorts, scope: AbortSignal): Promise<void> {
     const dispatcher = new Dispatcher(ports);
     this.#dispatcher = dispatcher;

@@ -34,8 +34,12 @@ const probeEveryMs = 2_000;
 
 /**
  * Gives a silent node time to reconnect after its connection was closed at `cutAt` through no fault of its own. Resolves when the node
- * counts as lost: after `graceMs` if it is connected, otherwise after the time that a switch to another server takes. The wait extends
- * to the longest possible search for a server if none was available, or as long as the node's daemon is seen to run.
+ * counts as lost, or when the scope is aborted. All times count from `cutAt`. `longestMs` is the longest possible search for a server.
+ * - If `longestMs` has passed already, the wait ends at once. Otherwise the node gets at least `graceMs`.
+ * - After `graceMs`, the wait ends if the node is connected but silent, or if the node is another manager and is unreachable.
+ * - A node that replies, or that is not connected yet, also gets the time that a switch to another server takes (`switchMsMax`).
+ * - If the node may have had no server to switch to (`hadServer` is false), the wait then lasts until `longestMs`.
+ * - Otherwise the wait continues while the node's daemon responds to probes, but not beyond `longestMs`.
  */
 export async function awaitReturn(
   ports: AbsencePorts,
@@ -59,7 +63,10 @@ export async function awaitReturn(
     await pause(clock, probeEveryMs, scope);
 }
 
-/** Reports whether the node may be searching for a server. Another manager's agent uses only its own, so it cannot be if that is down. */
+/**
+ * Reports whether the node may be searching for a server, or has only just found a server. Sends a request to the node to find out.
+ * A manager's agent connects only to that manager's own server, so the agent of an unreachable manager is not searching.
+ */
 async function mayBeSearching(ports: AbsencePorts, nodeId: string): Promise<boolean> {
   const { bus, clock, view, nodeId: self, acknowledgedAt } = ports;
   const isOtherManager = nodeId !== self && view.node(nodeId)?.role === 'manager';

@@ -37,8 +37,8 @@ export interface NodeMessagesPorts
 }
 
 /**
- * Receives the nodes' messages. Those about a session are checked and go to the mailbox of the node's actor, the states of tasks
- * go into the log, and heartbeats to `onHeartbeat`. A leader without the lease ignores all: another manager may lead.
+ * Receives the nodes' messages. Messages about a session are checked and go to the mailbox of the node's actor. Task statuses go into
+ * the state log, and heartbeats go to `onHeartbeat`. A leader without the lease ignores all messages, because another manager may lead.
  */
 export class NodeMessages {
   readonly #ports: NodeMessagesPorts;
@@ -190,14 +190,14 @@ function checkedHello(body: unknown): Hello {
   }
 }
 
-/** When a node's last heartbeat was passed on, and the one that waits for its turn. */
+/** `at` is when a node's last heartbeat was passed on. `pending` is a newer heartbeat, which is passed on when `timer` fires. */
 interface HeartbeatState {
   readonly at: number;
   readonly pending?: Heartbeat;
   readonly timer?: number;
 }
 
-/** Limits the rate of each node's heartbeats: a newer one replaces one that waits. */
+/** Limits the rate of each node's heartbeats. A heartbeat that comes too early is delayed, and replaces an already delayed heartbeat. */
 export class Heartbeats {
   readonly #clock: Clock;
   readonly #handle: (nodeId: string, heartbeat: Heartbeat) => void;

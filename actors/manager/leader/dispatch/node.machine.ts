@@ -49,7 +49,7 @@ interface NodeContext {
   readonly period: HeartbeatPeriod;
   /** When the last heartbeat arrived, on the clock, ms. Written without a transition, because most heartbeats change nothing else. */
   readonly lastHeartbeat: { at: number };
-  /** When the node's connection to this leader was cut last, or the leader began, ms. */
+  /** The time of the last "cut", ms: when the node may have lost its connection through no fault of its own, or when the leader began. */
   readonly cutAt: number;
   readonly session: string;
   /** The session's assignments, once its hello is committed. */
@@ -65,7 +65,7 @@ const changed = {
     params: ({ event }: { event: Extract<NodeEvent, { type: 'changed' }> }) => event.ids,
   },
 };
-/** Missed heartbeats after which a node is `late`. It then counts as silent in decisions about other nodes that are declared down. */
+/** Missed heartbeats after which a node is `late`. When other nodes are declared down, a late node already counts as silent. */
 const lateHeartbeats = 2;
 const noteHeartbeat = { type: 'noteHeartbeat', params: heartbeatOf } as const;
 const noteEngine = { type: 'noteEngine', params: heartbeatOf } as const;
@@ -104,6 +104,9 @@ const awaitReturn = {
  * set of its task assignments, followed by numbered increments. The actor lives as long as the leader; a new leader waits `graceMs` for
  * the hello. A node that sends heartbeats without a session is prompted for one. No node counts as lost while this leader is
  * disconnected or has a backlog of messages, nor while the node may be searching for a server.
+ *
+ * A node in session that falls silent goes through `active`, `late`, `suspect`, `behind`, `lost` and `down`. A node that sends no hello
+ * goes through `unseen`, `unheard`, `lost` and `down`. In `lost`, the node is being declared down in the state log.
  */
 export const nodeMachine = setup({
   types: { context: {} as NodeContext, events: {} as NodeEvent, input: {} as NodeInput },
@@ -205,7 +208,7 @@ export const nodeMachine = setup({
     active: {
       on: { ...inSession, overdue: 'late' },
     },
-    // Heartbeats are overdue. Any heartbeat of the session leads from this state and the next two back to `active`.
+    // Heartbeats are overdue. In `late`, `suspect` and `behind`, any heartbeat of the session leads back to `active`.
     late: {
       on: inSession,
       after: { silence: 'suspect' },
@@ -239,12 +242,14 @@ export const nodeMachine = setup({
       },
     },
     down: { on: { heartbeat: { target: 'returning', actions: 'prompt' } } },
-    // A node that is down sends heartbeats again, so its hello is expected. The wait is bounded, because it may never complete one.
+    // A node that is down sends heartbeats again, so its hello is expected. The wait is bounded, because the hello may never come.
     returning: { on: { heartbeat: { actions: 'prompt' } }, after: { nextHello: 'sessionless' } },
+    // The expected hello has not come. Unlike in `returning`, `mayBeBack` is false for the node.
     sessionless: { on: { heartbeat: { actions: 'prompt' } } },
   },
 });
 
+/** Returns `nodeMachine` with its actors and actions bound to the dispatcher's ports. All nodes share this logic. */
 export function nodeLogic(ports: SessionPorts): typeof nodeMachine {
   const { term, clock } = ports;
   return nodeMachine.provide({
@@ -358,7 +363,7 @@ const undecidedStates: readonly unknown[] = [
   'registering',
 ];
 
-/** Reports whether a node that is down in the store is opening a session, or has not yet had the chance with this leader. */
+/** Reports whether a node that is down in the store is opening a session, or has not yet had time to open one with this leader. */
 export const mayBeBack = (actor: NodeActor | undefined): boolean =>
   actor === undefined || undecidedStates.includes(snapshotOf(actor).value);
 

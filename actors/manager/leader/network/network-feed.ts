@@ -53,7 +53,7 @@ class NetworkFeed {
   readonly #admission: Admission;
   readonly #probes: ProxyProbes;
   readonly #feeds = new Map<string, TableFeed>();
-  /** Nodes that did not apply a state in time. They are not waited for until they reply again. */
+  /** Nodes that did not acknowledge a table change in time. The leader does not wait for these nodes until they send a table message. */
   readonly #unresponsive = new Set<string>();
 
   constructor(ports: NetworkFeedPorts) {
@@ -89,6 +89,7 @@ class NetworkFeed {
         this.#feedOf(networkId).touch(keys);
   }
 
+  /** Returns the feed that sends one network's table, and creates the feed on first use. */
   #feedOf(networkId: string): TableFeed {
     let feed = this.#feeds.get(networkId);
     if (feed === undefined) {
@@ -108,7 +109,7 @@ class NetworkFeed {
           return hasAgent && !this.#unresponsive.has(nodeId);
         },
         giveUp: (nodeIds) => {
-          // Without connection or lease nothing was sent to them.
+          // Without a connection or the lease, nothing was sent to the nodes, so they do not count as unresponsive.
           if (!bus.isConnected() || !mayServe()) return false;
           for (const nodeId of nodeIds) this.#unresponsive.add(nodeId);
           return true;
@@ -124,7 +125,7 @@ class NetworkFeed {
     if (mayServe()) bus.publish(subjects.node(nodeId, 'network'), { ...term, ...update });
   }
 
-  /** Sends a node the rows that it lacks of the requested table. If it names none of its networks, it gets the list of their tables. */
+  /** Sends a node its missing rows of the requested table. If the request names none of the node's networks, sends the list of tables. */
   #onTables({ subject, body }: BusMessage): void {
     const nodeId = subjects.agentOf(subject);
     const request = tablesRequestFrom(body);
@@ -148,8 +149,12 @@ class NetworkFeed {
   }
 
   /**
-   * Handles an agent's request about a task's traffic: drain terms, a probe, its sockets, or whether it serves clients. The last is
-   * acknowledged when all affected nodes have applied it. Until then, the agent neither reports nor stops the task.
+   * Handles an agent's request about a task's traffic. The request is one of these:
+   * - A query for how the task should be drained.
+   * - A probe of the task's port, which is relayed to a proxy.
+   * - A report of the task's listening sockets.
+   * - A request to add the task to load balancing, or to take it out. The reply waits until the affected nodes have applied the change.
+   * The agent waits for that reply before it reports the task as running, or stops the task.
    */
   async #onServe({ subject, body }: BusMessage): Promise<object | void> {
     const [nodeId, { committer, replica }] = [subjects.agentOf(subject), this.#ports];

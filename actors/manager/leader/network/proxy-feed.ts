@@ -32,6 +32,7 @@ type ProxyFeedPorts = AdmissionPorts & Pick<TermPorts, 'term' | 'diskSpace'>;
 /** Changes and requests within this time are handled together, ms. */
 const settleMs = 20;
 
+/** Returns the leader's actor that runs a `ProxyFeed`. */
 export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
   id: 'proxy-feed',
   ...asyncChild((scope) => new ProxyFeed(ports).run(scope)),
@@ -40,7 +41,7 @@ export const proxyFeedPart = (ports: ProxyFeedPorts): ActorSpec => ({
 /** Serves routes and certificates to the nodes that run a proxy, by long polling, and records their checks. */
 export class ProxyFeed {
   readonly #ports: ProxyFeedPorts;
-  /** Identifies this feed. Versions are valid only within one, so a node that last polled another feed gets all sites again. */
+  /** Identifies this feed. Site versions are valid only within one feed, so a node that last polled another feed gets all sites again. */
   readonly #id: string;
   /** The sites (the host names that the proxies serve), with the versions of their changes. */
   readonly #sites = new SiteLog();
@@ -75,7 +76,8 @@ export class ProxyFeed {
     ];
     try {
       while (!scope.aborted) {
-        // The update waits while a service that was just written is about to get a backend. Another service may serve its route until then.
+        // Responses wait while a service that was just written is about to get its first backend task. The proxies keep their old
+        // configuration meanwhile, in which another service may still serve the route.
         const awaitsBackend = this.#isStale && isBackendDue(replica.store, committer.now());
         if (mayServe() && !awaitsBackend) this.#respond();
         if (!awaitsBackend) await this.#changes.next(scope);
@@ -113,7 +115,10 @@ export class ProxyFeed {
     );
   }
 
-  /** Returns the next changes for a node. Returns undefined if there are none, or if the ACME account or proxy network is not ready. */
+  /**
+   * Returns the next changes for a node, after rebuilding `#sites` if it is stale. Returns undefined if nothing has changed, or if the ACME
+   * account or the proxy network is not ready.
+   */
   #pageFor({ feed, version }: SitesRequest): SitesReply | undefined {
     const { store } = this.#ports.replica;
     const thumbprint = store.get('proxy', proxyId)?.account?.thumbprint;

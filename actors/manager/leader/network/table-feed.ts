@@ -22,7 +22,10 @@ export interface TableFeedPorts extends Pick<AckRoundsPorts, 'clock' | 'giveUp'>
   readonly report: Report;
 }
 
-/** Delays that batch changes, ms: the minimum, the interval between messages for each node of the network, and that interval's cap. */
+/**
+ * Delays that batch changes, ms. A change waits at least `gatherMs`. The interval between two messages is `gatherMsPerNode` times the
+ * number of the network's nodes, and at most `gatherMsMax`.
+ */
 const gatherMs = 3;
 const gatherMsPerNode = 0.1;
 const gatherMsMax = 500;
@@ -39,18 +42,20 @@ export class TableFeed {
   readonly #ports: TableFeedPorts;
   readonly #digest = new TableDigest();
   readonly #nodes = new Set<string>();
+  /** Tracks the nodes' acknowledgements, and resends the last change to the nodes that have not acknowledged it. */
   readonly #rounds: AckRounds;
   /** The index of the state log record that the digest corresponds to. */
   #index: number;
+  /** Keys of the rows that may have changed since the last message. */
   #touched = new Set<string>();
   #timer: number | undefined;
   #dueAt = Number.POSITIVE_INFINITY;
   #sentAt = Number.NEGATIVE_INFINITY;
-  /** The last change sent. Before the first one it is unknown what nodes have. */
+  /** The last change sent. While it is undefined, this feed does not know which state of the table the nodes have. */
   #sent: Update<'change'> | undefined;
   /** Callers that wait until the next change is applied. */
   #waiting: (() => void)[] = [];
-  /** Parts of the current table that were sent already. */
+  /** Cached responses of `rowsFor`, by the list of differing buckets. The cache is cleared when the table changes. */
   readonly #parts = new Map<string, Omit<Update<'rows'>, 'networkId' | 'index'>>();
 
   constructor(networkId: string, ports: TableFeedPorts) {
@@ -85,7 +90,7 @@ export class TableFeed {
     this.#schedule(isUrgent);
   }
 
-  /** Resolves when the nodes that are waited for have applied the current state. */
+  /** Resolves when the awaited nodes (`isAwaited`) have applied the current state. Schedules a message if one is still to be sent. */
   settled(): Promise<void> {
     if (this.#timer === undefined && this.#sent !== undefined) return this.#rounds.last;
     this.#schedule(true);
@@ -98,7 +103,7 @@ export class TableFeed {
     this.#rounds.acknowledged(nodeId, index);
   }
 
-  /** Returns the next rows for a node whose buckets of rows have these digests. There are none if its table is up to date. */
+  /** Returns the next rows that a node lacks, given the digests of the node's buckets. An up-to-date node gets no rows. */
   rowsFor(digests: readonly number[]): Update<'rows'> {
     const differingBuckets = this.#digest.sums.flatMap((sum, i) =>
       sum === (digests[i] ?? 0) ? [] : i,
@@ -187,6 +192,7 @@ export class TableFeed {
     else this.#rounds.begin(this.#index, [...this.#nodes].filter(isAwaited));
   }
 
+  /** Returns the touched rows that have really changed. Updates the digest and clears `#touched`. */
   #takeChanges(): RowsChange {
     const put: TableRow[] = [];
     const remove: string[] = [];
