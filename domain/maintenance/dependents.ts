@@ -24,7 +24,12 @@ export interface Tenant {
   readonly service: Service;
   /** The service's tasks that run on the node. */
   readonly tasks: readonly Task[];
-  /** `stateless` tasks can move. `pinned` ones follow their volumes. `confined` ones fit no other node, and `global` ones include jobs. */
+  /**
+   * - `stateless`: the tasks can move to another node.
+   * - `pinned`: the tasks must run where their volumes are.
+   * - `confined`: no other node accepts the tasks.
+   * - `global`: the service is global, or is a job.
+   */
   readonly kind: 'stateless' | 'pinned' | 'confined' | 'global';
 }
 
@@ -36,6 +41,7 @@ const isConfinedTo = (view: View, service: Service, nodeId: string): boolean =>
   (service.spec.Mode.Replicated?.Replicas ?? 0) > 0 &&
   [...view.list('node')].every((node) => isAllowedOn(service, node) === (node.id === nodeId));
 
+/** Returns the services that run on the node or are confined to it, each classified by whether its tasks can leave. */
 export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
   const others = [...loadedNodes(view).byLoad()].filter(({ node }) => node.id !== nodeId);
   return [...view.list('service')].flatMap((service) => {
@@ -47,7 +53,7 @@ export function tenantsOf(view: View, nodeId: string): readonly Tenant[] {
     if (first === undefined) return [];
     if (isGlobal(service) || isJob(service)) return { service, tasks, kind: 'global' };
     if (tasks.some((task) => hasAffinity(view, task))) return { service, tasks, kind: 'pinned' };
-    // its successor has the present spec, whose constraints may have changed without an update
+    // A replacement task would get the service's present spec, whose constraints may have changed without an update of the tasks.
     const filters = filtersOf({ ...first, ...templateFrom(service) }, view);
     const fits = others.some((host) => filters.every((filter) => filter.accepts(host)));
     return { service, tasks, kind: fits ? 'stateless' : 'confined' };
@@ -68,7 +74,11 @@ export const pinnedPathsOn = (view: View, nodeId: string): readonly string[] =>
     .flatMap((pin) => (pin.nodeId === nodeId ? pin.path : []));
 
 /**
- * Returns the data on a node that no volume move takes along, by its path or volume name.
+ * Returns the data on a node that no volume move takes along, by its path or volume name. There are four groups:
+ * - `mounts`: services' mounts of this node's data that a move does not cover;
+ * - `copies`: leftover copies of tracked volumes;
+ * - `unnamed`: anonymous volumes that cannot be moved yet;
+ * - `others`: local volumes that the swarm does not track.
  * @param present the node's named volumes, and whether each is on shared storage
  */
 export function unmovableData(

@@ -49,7 +49,8 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   const moved = [...view.tasksOfService(service.id)].filter(
     ({ specVersion }) => specVersion === service.specVersion,
   );
-  // Only moved slots count, because another may have been in a restart loop before. If a moved task is unknown, any slot may be its.
+  // Only moved slots count, because another slot may have been in a restart loop before the move.
+  // If a moved task is no longer in the state, its slot is unknown, so every slot counts.
   const movedSlots = new Set(service.moving?.map((id) => view.task(id)?.slot));
   const isMoved = ({ key }: Slot): boolean =>
     movedSlots.has(Number(key)) || movedSlots.has(undefined);
@@ -62,6 +63,7 @@ function failedMove(view: View, service: Service, now: number): string | undefin
   return `${service.spec.Name} cannot start on another node${failed ? ` (${failureText(failed)})` : ''}`;
 }
 
+/** Returns the first obstacle that a paused update of one of these services causes, or undefined if there is none. */
 export const pausedUpdateAmong = (view: View, tenants: readonly Tenant[]): string | undefined =>
   tenants.map((tenant) => pausedUpdate(view, tenant)).find(Boolean);
 

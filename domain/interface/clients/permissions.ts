@@ -65,6 +65,7 @@ const fixedPermissions: ReadonlySet<string> = new Set([
 /** Returns a "did you mean" hint for an unknown permission. */
 export const suggestPermission = (word: string): string => didYouMean(word, [...fixedPermissions]);
 
+/** Reports whether the word is a valid permission. A service or stack that it names need not exist. */
 export function isPermission(word: string): boolean {
   const prefix = scopedPermissionForm.exec(word)?.[1] ?? '';
   return fixedPermissions.has(word) || ['service', 'stack', ...servicePermissions].includes(prefix);
@@ -116,7 +117,12 @@ export function requirePermission(
   );
 }
 
-/** Returns the permissions that allow the operation. Any one of them suffices. */
+/**
+ * Returns the permissions that allow the operation. Any one of them suffices. They are:
+ * - the wide permissions that cover the definition's `permission` category, and `admin`;
+ * - the operation's own name, and the names in `partOf`: other operations whose permission includes this operation;
+ * - with a `service`, those names restricted to the service (`service.scale:NAME`), and `service:NAME` and `stack:NAME`.
+ */
 function permissionsFor(
   operation: string,
   { permission, effect, partOf = [] }: Definition,
@@ -173,7 +179,7 @@ export function mayRouteTo({ spec: { Allow } }: Client, { Name, Labels }: Servic
   return Allow.some((word) => granting.includes(word));
 }
 
-/** Reports whether a client that is limited to some services may learn that this one does not exist, because its permissions name it. */
+/** Reports whether the client may be told that no service has this name. It may if a permission names that service or its stack. */
 export const mayLearnOfAbsence = ({ spec: { Allow } }: Client, name: string): boolean =>
   Allow.some(
     (word) => isOfStack(word, name) || (/^service\b/.test(word) && word.endsWith(`:${name}`)),

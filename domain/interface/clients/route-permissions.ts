@@ -10,7 +10,8 @@ import { mayRouteTo } from './permissions.ts';
 
 /**
  * Throws `PermissionDenied` if the sender may not add one of a service's new routes or certificates.
- * The service may keep those that it had: `own` are the routes that its new spec claims, and `old` those of its previous one.
+ * A claim is a route (a hostname and a path) that a service's labels request. `own` are the claims of the service's new spec, and `old`
+ * are the claims of its previous spec. The service may keep the routes and certificates that it already had.
  * @param sender The sender of the command. Only bus clients (`client NAME`) are limited.
  * @param all The swarm's present routes, by hostname.
  */

@@ -17,7 +17,10 @@ import type { View } from '../../store/view.ts';
 import { ownerOf, sendersOf } from '../../orchestration/sessions/client-identity.ts';
 import { checkPermissions, holdsPermission, rootPermissionsIn } from './permissions.ts';
 
-/** Validates the label that makes a service a bus client. No other client may have its name, because actors are addressed by that. */
+/**
+ * Validates the label that makes a service a bus client.
+ * No other client may have the service's name, because actors are addressed by their client's name.
+ */
 export function checkClientLabel(view: View, { Name, Labels, TaskTemplate }: ServiceSpec): void {
   const allow = permissionsIn(Labels);
   if (allow === undefined) return;
@@ -70,10 +73,12 @@ export function checkGrants(
 function runsTheSame(before: ServiceSpec | undefined, spec: ServiceSpec): boolean {
   if (before === undefined) return false;
   const tasks = templateFrom({ id: '', spec: before, specVersion: 0 });
+  // `placement` is true if the placement differs, and `rest` if the tasks differ in more than placement and registry credentials.
   const { rest, placement } = specDifference({ spec }, tasks);
   return !rest && !placement && sameData(before.Labels, spec.Labels);
 }
 
+/** Warns if a service that is a bus client has root-equivalent permissions and may run on a worker, or cannot reach the bus. */
 export function clientWarnings(view: View, spec: ServiceSpec): readonly string[] {
   const allow = permissionsIn(spec.Labels);
   if (allow === undefined) return [];

@@ -37,6 +37,7 @@ export interface CommandContext extends Context {
   readonly ca?: CaTools;
 }
 
+/** What a command has decided: the changes to the cluster's state, and the response to the caller. */
 export interface Decision {
   /** Applied in one transaction, all or none. */
   readonly changes: readonly Change[];
@@ -72,6 +73,7 @@ export const field = {
   raw: v.unknown(),
 } as const;
 
+/** Declares several optional text fields by their names. */
 export const textFields = <Name extends string>(...names: readonly Name[]) =>
   Object.fromEntries(names.map((name) => [name, field.text])) as Record<Name, typeof field.text>;
 

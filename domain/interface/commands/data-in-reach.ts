@@ -29,7 +29,7 @@ export function requireDataInReach(view: View, service: Service): void {
   const template = templateFrom(service);
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 0;
   if (!template.spec.Placement?.Constraints?.length) return;
-  // A slot above the replica count may be a stand-in for an unhealthy one, so it counts unless this update scales down.
+  // A slot above the replica count may stand in for an unhealthy replica. Such a slot is checked too, unless this update scales down.
   const isScaledDown = replicas < (view.service(service.id)?.spec.Mode.Replicated?.Replicas ?? 0);
   const isEvicted = ({ slot, nodeId, desired, status }: Task): boolean =>
     slot > 0 &&

@@ -42,7 +42,7 @@ export const updateCommandFor = (kind: DependencyKind): Command =>
     },
   );
 
-/** Builds the remove command for secrets or configs. It refuses one that a service, recovery or an alert target uses. */
+/** Builds the remove command for secrets or configs. It refuses to remove what a service, disaster recovery or an alert target uses. */
 export const removeCommandFor = (kind: DependencyKind): Command =>
   command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
     const found = existing(kind, body.id, view.get(kind, body.id));

@@ -3,8 +3,11 @@
  * The rules:
  *
  * 1. A stack may not begin to write to a local volume to which a service of another stack writes, even one without replicas.
- * 2. It may if it declares the sharing: the volume is `external`, or the service's policy is `any`.
- * 3. A stack that already writes to the volume continues. One that was removed may return, if the other writers have declared the sharing.
+ * 2. A stack may write to such a volume if it declares the sharing: the volume is `external`, or the service's volume policy is `any`.
+ * 3. A stack that already writes to the volume may continue to write.
+ * 4. A service that used the volume before it was removed may return, if the other writers have declared the sharing.
+ *
+ * A `Claimant` is a task, or a service's slot that need not have a task. A `home` is the swarm's record of a volume and its copies.
  */
 import { daemonFault } from '../../common/errors.ts';
 import type { Service } from '../../model/objects.ts';

@@ -43,9 +43,13 @@ const backupFields = {
 type Body = FieldsOf<typeof backupFields>;
 
 /**
- * Serves `natswarm volume backup`: creates or changes the volume's own backup job, and returns the job's `{id}`. Absent settings stay as
- * they are. Without `schedule`, it also runs the job at once. Without any setting, it runs the job that `natswarm recovery enable` has
- * created for the volume (the managed job), unless the volume has its own. A `home` is the swarm's record of a local volume.
+ * Serves `natswarm volume backup`, and returns the `{id}` of the backup job. A `home` is the swarm's record of a local volume.
+ * A volume can have two backup jobs: its own job, which this command creates, and a managed job from `natswarm recovery enable`.
+ * The cases, in order:
+ * - The request has no settings, and the volume has only a managed job: that job runs now.
+ * - The volume has its own job: that job gets the request's settings, and keeps the settings that the request omits.
+ * - Otherwise the volume's own job is created.
+ * In the last two cases, the job also runs now, unless the request has a `schedule`.
  */
 export const homeBackup: Command = command('home.backup', backupFields, (view, ctx, body) => {
   requireNoDrill(view);
@@ -53,7 +57,8 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   const { nodeId } = requireLiveCopy(view, volume);
   // An anonymous volume may get its name only when its present container ends, and cannot be read before.
   requireNamed(view, volume, nodeId);
-  // A new history is started for all of the job's volumes: a run fails as a whole, so consent for one at a time would never suffice.
+  // A history is the series of snapshots of the same data. `newHistory` starts a new history for all of the job's volumes. A run fails
+  // as a whole, so the user's consent for one volume at a time would never let a run succeed.
   const newHistoryChanges = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
     isNewHistory ? volumesSavedBy(TaskTemplate).map((name) => newHistory(view, name, ctx.now)) : [];
   const requireRunnable = ({ TaskTemplate }: ServiceSpec): void =>

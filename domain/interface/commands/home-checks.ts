@@ -46,6 +46,7 @@ export const volumeCommand = <Schemas extends FieldSchemas>(
   },
 });
 
+/** Throws while the volume is being transferred. */
 export function requireIdle({ id, transfer }: Home): void {
   if (transfer)
     throw refuse(
@@ -53,6 +54,7 @@ export function requireIdle({ id, transfer }: Home): void {
     );
 }
 
+/** Returns the volume's `Home` record. If there is none, it throws `NotFound` with the likely reason. */
 export function requireHome(view: View, name: string): VolumeHome {
   const home = view.get('home', name);
   if (home !== undefined) return home;
@@ -111,7 +113,10 @@ export function oneNode(node: string, to: string): string {
   return node || to;
 }
 
-/** Throws if the name is an untracked directory that is tracked under another path, which leads to it through a symbolic link. */
+/**
+ * Throws if `name` is an untracked directory to which a tracked path leads through a symbolic link.
+ * For example, `/mnt/data` is refused if `/data` is tracked and links to it.
+ */
 export function refuseLinkTarget(view: View, name: string): void {
   if (view.get('home', name) !== undefined) return;
   const path = volumeDisplayName(name);

@@ -31,7 +31,10 @@ import { refuse } from './home-checks.ts';
  * A pin ties a replica to the node on whose disk it has written to a bind mount.
  */
 
-/** Returns the volumes on a node that are tied to this one through shared users, including itself, and those users. */
+/**
+ * Returns the volumes that must move together from a node, and their users. The group starts with the volume `name`. It grows by
+ * every other volume on that node that a user of the group also needs.
+ */
 export function groupOf(
   view: View,
   name: string,
@@ -75,8 +78,8 @@ const pathNeed = (view: View, pin: PinnedPath): string =>
   `${pin.serviceName} also writes to ${pin.path} on node ${hostOfCopy(view, pin)}`;
 
 /**
- * Applies the checks of a move to a restore or an import that puts the volume on another node. Returns warnings about the users' other
- * volumes that have yet to follow.
+ * Checks a restore or an import that puts the volume on another node, `to`. As for a move, it throws if the volume's users could not
+ * start on that node. Returns warnings about the users' other volumes and bind mounts that are not on that node yet.
  */
 export function requireRehoming(
   view: View,
@@ -128,7 +131,7 @@ function distantVolumeWarnings(
     const [other] = homes;
     const isThere = homes.some(({ nodeId }) => nodeId === to);
     if (claim.name === name || !claim.isPinned || other === undefined || isThere) return [];
-    // The slot leaves an empty anonymous volume as soon as its node has confirmed that.
+    // A `blank` copy is an empty anonymous volume. The replica gives it up as soon as the copy's node has confirmed that it is empty.
     if (other.blank && isNodeUp(view, other.nodeId)) return [];
     const needs = `${user.serviceName} also needs volume ${volumeDisplayName(claim.name)}, which is on node ${hostOfCopy(view, other)}`;
     const canRunThere =

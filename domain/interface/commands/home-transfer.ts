@@ -53,7 +53,8 @@ import { groupOf, requireFit, requireNoHostPath, requireRehoming } from './home-
 
 /**
  * The commands that transfer a local volume's data to a node: move, import and restore. A volume's `Home` record lists its copies.
- * The data arrives in a spare, which is a second Docker volume on the target node.
+ * A home is a copy that tasks use (`homesOf`); a volume with several homes is split. The volume's users are the replicas that mount it.
+ * The data arrives in a spare, which is a second Docker volume on the target node. `staging` records a copy that a transfer writes to.
  */
 
 const target = { node: field.text, to: field.text, overwrite: field.flag } as const;
@@ -69,7 +70,10 @@ export function requireUnpruned(view: View, home: Home, nodeId: string): void {
     );
 }
 
-/** Refuses a target that runs natswarm 0.7 for an anonymous volume that is preserved without a label. The task would start empty there. */
+/**
+ * Refuses to transfer an anonymous volume to a node that runs natswarm 0.7, unless all its users have the label that preserves anonymous
+ * volumes. Without that label, such a node would not mount the volume, and the task would start without its data.
+ */
 function requireAnonymousVolumeSupport(view: View, home: Home, nodeId: string): void {
   if (home.anonymousOf === undefined || levelOf(view.node(nodeId)?.description) >= keptDataLevel)
     return;
@@ -102,8 +106,8 @@ function beginTransfer(view: View, home: Home, given: Omit<VolumeTransfer, 'step
     throw refuse(
       `volume ${home.id} has too many leftover copies: run "natswarm volume prune ${shellWord(home.id)}"`,
     );
-  // A `moved` copy is the source of an earlier move, and a move back may overwrite it. A restore or an import needs --overwrite,
-  // because it may be the last copy of the data by then.
+  // A `moved` copy is the source of an earlier move, and a move back may overwrite that copy. A restore or an import needs --overwrite
+  // for it, because the `moved` copy may be the last copy of the data by then.
   const mayOverwrite = given.mayOverwrite || state === 'partial' || (state === 'moved' && isMove);
   const transfer = { ...given, mayOverwrite, step: isMove ? 'inspect' : 'prepare' } as const;
   const base = isDisposable ? staging(home, newCopy(view, to, 'partial')) : home;

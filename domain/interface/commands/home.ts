@@ -56,7 +56,14 @@ const chosenHome = { node: field.text, reports: pathReports } as const;
 const usersOf = (view: View, { id }: Home, copies: readonly VolumeCopy[]): readonly Task[] =>
   copies.flatMap(({ nodeId }) => tasksUsing(view, id, nodeId));
 
-/** Returns the named copy, or else the node's own volume, or else its only spare. Returns undefined for a volume without a record. */
+/**
+ * Returns the copy on a node that `natswarm volume adopt` should make the home, or undefined if no such copy is recorded.
+ * `name` is the value of `--copy`, or ''. The node's main copy is the Docker volume that has the volume's own name. In order:
+ * - If `name` is not the volume's own name, it returns the spare with that name, or throws.
+ * - If `name` is the volume's own name, or the main copy's data is not missing, it returns the main copy.
+ * - Without an adoptable spare, it returns the main copy, or else any copy on the node.
+ * - With one adoptable spare, it returns that spare. With several, it throws.
+ */
 export function copyToAdopt(
   view: View,
   home: Home,
@@ -172,7 +179,8 @@ export const homePrune = volumeCommand(
   (view, { id }, body) => {
     const home = requireHome(view, id);
     // `expect` is the state in which the client has seen the copies. `moved` copies are the sources of completed moves. A user who prunes
-    // all of those has not named this volume, so its data must still exist at its home, even if the service was removed.
+    // all `moved` copies has not named this volume. So the volume's data must still exist at its home, even if its service was removed.
+    // In other requests, the home need not exist if the data is given up: its service was removed, or a user has released the volume.
     const needsNewerCopy = body.expect === 'moved';
     const isGivenUp = !needsNewerCopy && (isOrphanedVolume(view, home) || home.isReleased === true);
     const absence = isGivenUp ? undefined : homeAbsence(view, home);

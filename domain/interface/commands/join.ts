@@ -22,8 +22,8 @@ export const badTokenFault = (): Fault =>
   new Fault('InvalidArgument', 'A valid join token is necessary to join this cluster');
 
 /**
- * Returns the role that a join token grants, or throws if it is invalid. The default comparison need not take constant time:
- * the join listener has already compared the token that way, and this check catches tokens that were rotated since.
+ * Returns the role that a join token grants, or throws if the token is invalid. The default comparison need not take constant time,
+ * because the join listener has already compared the token in constant time. This second check catches tokens that were rotated since.
  */
 export function roleOfToken(
   { rootCa: { tokens } }: Pick<Cluster, 'rootCa'>,

@@ -84,6 +84,7 @@ function requirePositionInLog(
   throw invalid(`index ${position.after} is not in this swarm's log, which ends at ${view.index}`);
 }
 
+/** Releases a lease, so that a standby can take it. It does nothing if the caller is not the holder. */
 export const leaseRelease: Command = command(
   'lease.release',
   { ...holderFields, purpose },
@@ -143,6 +144,7 @@ export const consumerNote: Command = command(
   },
 );
 
+/** Deletes a consumer and its position. It refuses while the consumer has a holder. */
 export const consumerRemove: Command = command(
   'consumer.remove',
   leaseFields,

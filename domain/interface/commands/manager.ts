@@ -43,7 +43,7 @@ export const managerEnroll: Command = command(
   },
 );
 
-/** Returns the feature level that a manager has reported. Throws if it is below the cluster's, because it could not read the log. */
+/** Returns a manager's reported feature level. Throws if that is below the cluster's level: the manager could not read the log. */
 function reportedLevel(view: View, given: unknown = levelOfUnversioned): number {
   if (!Number.isSafeInteger(given) || Number(given) < levelOfUnversioned)
     throw new Fault('InvalidArgument', 'manager.enroll: "featureLevel" must be a whole number');
@@ -54,7 +54,7 @@ function reportedLevel(view: View, given: unknown = levelOfUnversioned): number 
   return level;
 }
 
-/** Makes a joining manager a voter. It sends this command once it has the state and follows the log. */
+/** Makes a joining manager a voter. The joining manager sends this command once it has the state and follows the log. */
 export const managerSeated: Command = command(
   'manager.seated',
   { nodeId: field.text },

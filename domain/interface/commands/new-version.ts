@@ -122,6 +122,7 @@ function retire(
   return Object.keys(fields).length > 0 ? [patchOf(kind, version.id, fields)] : [];
 }
 
+/** Returns the versions that a retained release refers to, and so may restore. Withdrawn versions are never restored. */
 function heldByReleases(view: View, versions: readonly Dependency[]): readonly Dependency[] {
   const ids = new Set(retainedContents(view).flatMap(({ files }) => files.map(({ id }) => id)));
   return versions.filter(({ id, isWithdrawn }) => ids.has(id) && !isWithdrawn);
@@ -151,8 +152,8 @@ function idsInUse(view: View, updated: ReadonlySet<Service>): ReadonlySet<string
   const containers = new Set<ContainerSpec>();
   for (const service of view.list('service')) {
     containers.add(service.spec.TaskTemplate.ContainerSpec);
-    // An update makes the present spec the previous one, so the old previous spec no longer counts. It stays if the present spec has yet
-    // to pass its gates (a preceding job, a canary or an update check).
+    // An update turns the present spec into the previous spec, so the old previous spec no longer counts. The exception is a present spec
+    // that has yet to pass its gates (a preceding job, a canary or an update check): the update then keeps the old previous spec.
     const previous = updated.has(service) && !isGated(service) ? undefined : service.previousSpec;
     if (previous !== undefined) containers.add(previous.TaskTemplate.ContainerSpec);
   }

@@ -124,6 +124,13 @@ function orphans(view: View, nodeId: string, ctx: CommandContext): Change[] {
   return changes;
 }
 
+/**
+ * Removes a node, and marks its unfinished tasks as orphaned. It refuses, in this order:
+ * - a manager;
+ * - a node that is ready, unless `force` is set;
+ * - a demoted manager that has not left the state log yet.
+ * Replicas that were scaled away stop waiting for their data on the node (`unpinScaledAway`).
+ */
 export const nodeRemove: Command = command(
   'node.remove',
   { id: field.id, force: field.flag },

@@ -106,12 +106,16 @@ export const recoveryEnable: Command = command(
   },
 );
 
-/** Records that a recovery file with the present storage settings exists. The file is not the result, because results may be stored. */
+/**
+ * Records that a recovery file with the present storage settings has been exported.
+ * The command does not return the file, because the results of commands may be stored.
+ */
 export const recoveryExport: Command = command('recovery.export', {}, (view) => {
   const { settings } = accessOf(view, requireRecovery(view));
   return done(patchOf('recovery', recoveryId, { exported: storageDigest(settings) }));
 });
 
+/** Disables disaster recovery, and drops a pending backup request. The settings and keys stay. */
 export const recoveryDisable: Command = command('recovery.disable', {}, (view) => {
   requireRecovery(view);
   return done(
@@ -165,7 +169,7 @@ export const recoveryFinish: Command = command(
   },
 );
 
-/** Requests a verification of a volume's backup, and returns its `{id}`. An equal one that already waits or runs is reused. */
+/** Requests a verification of a volume's backup, and returns its `{id}`. An equal verification that already waits or runs is reused. */
 export const homeVerify: Command = command(
   'home.verify',
   { id: field.id, ...textFields('check', 'node') },

@@ -45,6 +45,14 @@ import { Restore } from './releases/restore.ts';
  * The commands for releases. A release is one deploy or rollback of a stack, and a stack runs one at a time while other deploys queue.
  * A stack's content is its services, networks, secrets and configs. Drift is a change to it outside a release.
  * If nodes must fetch images first, the leader sends the request again afterwards, with the waiting release's ID in `fetched`.
+ *
+ * - The current release is the release that the stack runs. An unfinished release has changed the stack, and has no final outcome yet.
+ * - A good release (`isGood`) is a possible target of a rollback. It "ran well" if no service has entered a restart loop since.
+ * - A repeat (`isRepeat`) is a release that changes nothing. An unapplied release has not written its changes to the stack.
+ * - A rollback is itself a release. Its `restores` is the number of the release that it brings back.
+ * - A release's `work` is what is needed to finish or undo it, such as the objects that it has `created`. `work.pruned` lists the
+ *   services that it has stopped, and that are removed once its changes are certain to stay.
+ * - A `Draft` collects the changes of several commands for one transaction. `draft.view` is the state with those changes.
  */
 
 /**
@@ -88,7 +96,8 @@ function responseToRepeat(
 
 /**
  * Returns the content and the release number to which a failed release rolls back.
- * If the release replaces an unfinished one, that is what ran before the unfinished one, and not its half-applied state.
+ * If the release replaces an unfinished release, it rolls back to what ran before the unfinished release, not to the half-applied state.
+ * If no such content is known, or no release is replaced, `stable` is undefined, and the caller uses the present content.
  */
 function rollbackBaseOf(view: View, replaced: Release | undefined, current: Release | undefined) {
   if (replaced?.work?.before)
@@ -246,6 +255,7 @@ export const releaseAttend: Command = command(
   },
 );
 
+/** Returns the stack's release with this number, or throws `NotFound`. */
 export function requireRelease(view: View, stack: string, number: number): Release {
   const history = numberedReleasesOf(view, stack);
   const found = history.find((one) => one.number === number);
@@ -273,7 +283,13 @@ function emptyRollback(draft: Draft, current: Release, last: Release) {
   return { target: current, draft, steps: [], content, isEmpty: true };
 }
 
-/** Decides a rollback. Throws if a part of it is impossible. */
+/**
+ * Decides a rollback to the release number `to`, or to the default target. Returns the target, and a draft with the changes. In order:
+ * - Without `to`, if the last deploy has changed nothing and the current release is not faulty, the rollback is empty (`isEmpty`).
+ * - Otherwise drift that ran well is recorded as releases, which can be targets too.
+ * - It throws if there is no target, if the target was never applied, or if any part of the target cannot be restored.
+ * - It adds warnings to the draft, for example about a target that has never succeeded.
+ */
 export function rollbackOf(
   view: View,
   ctx: Context,

@@ -15,8 +15,8 @@ import type { View } from '../../store/view.ts';
 import type { CommandContext } from './command.ts';
 
 /**
- * Refuses routes that conflict with those of other services. Unchanged routes always pass. A service may claim a route of its own
- * stack, because a deploy writes services in any order; it gets the route when the other service gives it up.
+ * Refuses routes that conflict with the routes of other services. Unchanged routes always pass. A service may claim a route that
+ * another service of its stack still has, because a deploy writes services in any order. It gets the route when that service gives it up.
  * Returns the service's `lateClaims`, which record when it began to wait for such routes, because the earlier claim wins.
  */
 export function claimRoutes(

@@ -189,10 +189,16 @@ function isRollback(body: Body): boolean {
   return option === 'previous';
 }
 
-/** Reports whether an update only scales the service. An unchanged spec resumes a paused update instead, unless a scale command sent it. */
+/**
+ * Reports whether an update only scales the service. The rules, in order:
+ * - A request with `isScale` always counts as scaling.
+ * - A step of a release (`byRelease`) never counts, unless the service's update is paused.
+ * - Otherwise the spec may differ only in its replica count. An entirely unchanged spec counts only if a scale command has sent it
+ *   (`byScaleCommand`). From any other sender, an unchanged spec resumes a paused update.
+ */
 function isScale(service: Service, spec: ServiceSpec, body: Body): boolean {
   if (body.isScale) return true;
-  // A release takes a running update over. Otherwise, it would not notice if that update rolled its version back.
+  // A release takes over a running update. Otherwise the release would not notice if that update rolled the service back.
   if (body.byRelease && !isPaused(service)) return false;
   const setsCount = body.byScaleCommand || !sameData(spec.Mode, service.spec.Mode);
   return setsCount && isSameApartFromCount(spec, service.spec);
@@ -342,6 +348,7 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     return { changes: [change], result: { warnings } };
   });
 
+/** Updates a service, or rolls it back to its previous spec. */
 export const serviceUpdate: Command = serviceUpdateWith((spec) => spec);
 
 /** Replaces these tasks by the service's update rules, so that they are scheduled again. */

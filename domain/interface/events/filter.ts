@@ -30,6 +30,7 @@ const stackOf = ({ type, data }: Filtered): unknown =>
 const isOfType = (type: string, wanted: string): boolean =>
   wanted.endsWith('.*') ? type.startsWith(wanted.slice(0, -1)) : type === wanted;
 
+/** Reports whether an event matches each of the filter's lists. An absent list matches every event. */
 export function matchesFilter({ types, services, stacks }: EventFilter, event: Filtered): boolean {
   if (types?.some((wanted) => isOfType(event.type, wanted)) === false) return false;
   // the lost events may have been those of any service

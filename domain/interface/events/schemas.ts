@@ -16,6 +16,7 @@ const taskState = v.picklist(taskStates);
 const nodeStates = ['unknown', 'down', 'ready', 'disconnected'] as const;
 const lifecycle = ['created', 'updated', 'removed'] as const;
 
+// `needs` declares a required field with its description, and `takes` an optional field.
 const id = needs(text, 'ID of the object');
 const named = { id, name: needs(text, 'name of the object') } as const;
 const stack = takes(text, 'name of the stack, or empty');

@@ -97,6 +97,7 @@ const pageFields = {
   next: takes(text, '`next` from the previous response'),
 } as const;
 
+/** Returns the definition fields for an operation that lists objects in one response. */
 export const unpagedList = <Item extends v.GenericSchema>(plural: string, item: Item) =>
   ({
     summary: `all ${plural}, or those that match the filters`,
@@ -106,5 +107,6 @@ export const unpagedList = <Item extends v.GenericSchema>(plural: string, item: 
     response: v.array(item),
   }) as const;
 
+/** Returns the definition fields for an operation that lists objects in pages. */
 export const list = <Item extends v.GenericSchema>(plural: string, item: Item) =>
   ({ ...unpagedList(plural, item), request: { ...listFields, ...pageFields } }) as const;

@@ -22,6 +22,7 @@ import {
 
 /** Operations on the objects of Docker's API. */
 
+// `needs` declares a required request field, and `takes` an optional one. `lenientFor` sets the permission, and allows unknown fields.
 const spec = needs(objectOf(), 'Docker’s spec of the object');
 const version = needs(whole, 'of the object, as it was when the client looked at it');
 /** Docker's response, which may be empty. */

@@ -8,6 +8,7 @@ const lines = v.array(v.string());
 const specs = v.array(objectOf(), 'array of objects');
 const reading = { permission: 'read', effect: 'read' } as const;
 const changing = { permission: 'admin', effect: 'destroy', isRoot: true } as const;
+// `needs` declares a required request field with its description, and `takes` an optional field.
 const id = needs(text, 'name of the stack');
 
 const release = {

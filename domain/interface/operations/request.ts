@@ -26,11 +26,13 @@ export const fieldsOn = (transport: Transport, definition: Definition): FieldSch
     ? { ...definition.request, idempotencyKey }
     : definition.request;
 
+/** Returns a field's name as clients send it. Some HTTP routes capitalize all fields except `id`, as Docker's API does. */
 export const nameOn = (transport: Transport, { http }: Definition, field: string): string =>
   transport === 'http' && http?.isCapitalized && field !== 'id' ? capitalized(field) : field;
 
 export const capitalized = (name: string): string => name.charAt(0).toUpperCase() + name.slice(1);
 
+/** Returns the schema inside a wrapper such as `v.optional`, or the schema itself if it has no wrapper. */
 export const unwrapped = (schema: v.GenericSchema): v.GenericSchema =>
   'wrapped' in schema ? (schema.wrapped as v.GenericSchema) : schema;
 

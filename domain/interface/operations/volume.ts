@@ -100,6 +100,7 @@ const snapshot = v.object({
   Inconsistent: v.exactOptional(v.boolean()),
 });
 
+// `takes` declares an optional request field, and `needs` a required one. `lenientFor` sets the permission, and allows unknown fields.
 const node = takes(text, 'ID or hostname of a node');
 const onNode = { id, node, to: takes(text, 'the same as `node`') } as const;
 const copy = takes(text, 'the `Volume` of one copy, if the node has several');

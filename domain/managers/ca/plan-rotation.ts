@@ -35,7 +35,8 @@ export function hasIssuer(node: Node, { subject, publicKey }: IssuerId): boolean
 export function planRotation(view: View, ctx: RotationContext): RotationPlan {
   const cluster = view.cluster();
   if (cluster === undefined) return { changes: [], renew: [] };
-  // `formerRoots` are the roots of cancelled rotations. Nodes that have a certificate of one must renew too, to return to the present root.
+  // `formerRoots` are the roots of cancelled rotations. A node with a certificate from such a root must renew too, to get a certificate
+  // from the present root.
   const { rootRotation, formerRoots } = cluster;
   if (rootRotation === undefined && formerRoots === undefined) return { changes: [], renew: [] };
   const wanted = ctx.ca.issuerOf(wantedRootPem(cluster));

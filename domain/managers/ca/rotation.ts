@@ -27,8 +27,11 @@ interface RotationInput {
 }
 
 /**
- * Returns the root fields after `request`. A certificate other than the present root begins a rotation, which replaces a running
- * one; the present root's certificate cancels it. Without a certificate and without force, nothing changes. Throws Swarm's errors.
+ * Returns the cluster's root CA fields after `request`, or throws Swarm's errors. The request's certificate decides:
+ * - The present root's certificate cancels a running rotation.
+ * - The certificate of a running rotation lets that rotation continue.
+ * - Any other certificate begins a rotation, which replaces a running rotation.
+ * - Without a certificate, a changed `ForceRotate` begins a rotation to a generated root. Otherwise nothing changes.
  */
 export function caAfter(cluster: Cluster, request: CaRequest, ctx: CaContext): CaState {
   const desired = ctx.ca.normalize(request.signingCert);
@@ -116,7 +119,7 @@ function beginRotation(input: RotationInput, root: RootMaterial): CaState {
   return compact({ rootCa: cluster.rootCa, rootRotation, formerRoots });
 }
 
-/** Cross-signs the new root with the present root, which all nodes trust, and never with that of a running rotation. */
+/** Cross-signs the new root with the present root, which all nodes trust. The root of a running rotation is never used for this. */
 function crossSigned(input: RotationInput, root: RootMaterial): string {
   const { cluster, ctx, present } = input;
   const { rootCa } = cluster;

@@ -48,7 +48,10 @@ const isPlaced = (node: Node): node is PlacedManager => node.manager !== undefin
 export const placedManagers = (view: View): readonly PlacedManager[] =>
   [...view.managers()].filter(isPlaced);
 
-/** Reports whether the manager is leaving the log. Once begun, this completes, and a node that is promoted again gets a new membership. */
+/**
+ * Reports whether the manager is leaving the log. Leaving cannot be cancelled once it has begun: a node that is promoted again
+ * meanwhile still leaves, and then gets a new membership.
+ */
 export const isLeaving = ({ spec, manager }: PlacedManager): boolean =>
   spec.Role === 'worker' || manager.leaving === true;
 
@@ -84,7 +87,10 @@ export const routePeers = (view: View): readonly RoutePeer[] =>
     pins,
   }));
 
-/** Returns the changes that start a generation. In a standalone one, the other managers become workers, and can rejoin as such. */
+/**
+ * Returns the changes that start a generation. A standalone generation ends the log membership of all other managers.
+ * They become workers, and can rejoin as workers, except for those that keep their role (`staysManager`).
+ */
 export function enterGeneration(view: View, self: string, form: LogForm): readonly Change[] {
   const cluster = view.cluster();
   const recorded = cluster?.log ?? firstForm;

@@ -80,8 +80,12 @@ const imagesToFetch = (
 ];
 
 /**
- * Returns the decision that adds the release. It applies the stack's changes at once, unless an image is unavailable, or nodes must
- * fetch images first. In the last case, it stores the request, which is decided again after the fetch.
+ * Returns the decision that adds the release. `draft` has the changes to the stack, and `own` the fields of the release's record, in which
+ * `restores` marks a rollback and `isRepeat` a release that changes nothing. The cases, in order:
+ * - The request is being decided again after its images were fetched: the waiting release and the stack's changes are applied.
+ * - The API has reported an unavailable image: a failed release is recorded, and the stack stays as it is.
+ * - No node needs to fetch an image, or the changes may be too large for a transaction: the stack's changes are applied at once.
+ * - Otherwise the stack stays as it is for now. A waiting release stores the request, which is decided again after the fetch.
  */
 export function beginRelease(
   view: View,
@@ -150,7 +154,10 @@ export function beginRelease(
   return { changes: waiting.changes, rehearsed: draft.changes, result: resultOf(unapplied) };
 }
 
-/** Adds a release in place of one that is still fetching, and passes the queue on to it. */
+/**
+ * Adds a release to the draft, and ends any release of the stack that is still fetching its images.
+ * The queue of waiting deploys is stored on the stack's newest release, so it is copied to the added release.
+ */
 function addAndPassQueue(draft: Draft, given: Submitter, own: OwnFields): Release {
   const { now, sender } = draft.ctx;
   const fetching = fetchingOf(draft.view, given.id);

@@ -43,12 +43,14 @@ export interface Submission {
 
 const fieldsOf = (value: unknown): Fields => plainFields(value) ?? {};
 
+/** Returns the `Name` of a spec that has not been validated yet. Throws if it has no name. */
 export function nameIn(spec: unknown): string {
   const { Name } = fieldsOf(spec);
   if (typeof Name === 'string' && Name !== '') return Name;
   throw invalid('each object of a release needs a Name');
 }
 
+/** Returns the labels of a spec that has not been validated yet, without those whose value is not a string. */
 export function labelsIn(spec: object): Record<string, string> {
   const texts = Object.entries(fieldsOf(fieldsOf(spec)['Labels'])).filter(
     ([, value]) => typeof value === 'string',
@@ -87,7 +89,9 @@ function withRouteAdvice(write: () => void): void {
 export class Deploy {
   /** The progress lines, worded as by `docker stack deploy`. */
   readonly steps: string[] = [];
+  /** The networks, secrets and configs that this deploy has created. An automatic rollback removes them. */
   readonly created: ReleaseWork['created'][number][] = [];
+  /** The IDs of the services that this deploy prunes, but does not remove yet, because a rollback may bring them back. */
   readonly pruned: string[] = [];
   readonly #draft: Draft;
   readonly #stack: string;
@@ -96,7 +100,8 @@ export class Deploy {
   readonly #interim: Interim;
 
   /**
-   * Performs the whole deploy on the draft.
+   * Performs the whole deploy on the draft: it writes networks, secrets and configs, then prunes services, and then writes services.
+   * `inAnyOrder` retries refused steps while others succeed, because one service may need a port that another service gives up.
    * @param stopped The IDs of the services that a replaced release was pruning.
    */
   constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
@@ -164,7 +169,7 @@ export class Deploy {
       this.steps.push(`Creating ${kind} ${Name}`);
       return;
     }
-    // This release does not change the file, and somebody has given it a newer version during the image fetch, which stays.
+    // If this release leaves the secret or config unchanged, and somebody has renewed it during the image fetch, the newer version stays.
     const preserved = this.#interim.keptFiles.find((one) => one.kind === kind && one.name === Name);
     if (preserved && preserved.id !== known.id) return;
     const change = contentChangeOf(draft.ctx.sha256, known, Data);

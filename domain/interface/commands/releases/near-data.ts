@@ -46,7 +46,10 @@ const constraintsOf = ({ TaskTemplate }: ServiceSpec): readonly string[] =>
 
 /**
  * Returns the spec with placement constraints that allow the nodes with its data.
- * If its own constraints exclude them, it gets the service's present constraints, or else loses the offending ones.
+ * - If the spec's constraints allow those nodes, or equal the service's present constraints, the spec is unchanged.
+ * - Otherwise it gets the service's present constraints, if they allow those nodes.
+ * - Otherwise it loses the constraints that exclude those nodes.
+ * The last two cases add a warning to the draft.
  */
 export function withReachableData(
   { view, warnings }: Draft,

@@ -26,7 +26,7 @@ import { networkRemove } from '../network.ts';
 
 /**
  * Advances the stack's unfinished release by one step.
- * Without one, it reviews the last release, or expires the history of a removed stack.
+ * If no release is unfinished, it reviews the last release, or expires the history of a removed stack.
  */
 export function planStack(view: View, stack: string, ctx: Context): Plan {
   const release = unfinishedOf(view, stack);
@@ -36,6 +36,12 @@ export function planStack(view: View, stack: string, ctx: Context): Plan {
   return { changes: [...changes, ...step], wakeAt: ctx.now + releaseTimeMs.poll };
 }
 
+/**
+ * Returns the next changes of an unfinished release. The meaning of its `deadline` depends on the phase:
+ * - While the release runs, the deadline is when it times out.
+ * - After it has failed, the deadline is when the automatic rollback may begin.
+ * - During that rollback, the deadline is when to stop waiting for the services.
+ */
 function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
   const { content, outcome, undone, work, deadline = 0 } = release;
   // `undone` is set once the automatic rollback has begun. This comes first, because the rollback of a first release removes all its
@@ -71,7 +77,7 @@ function watchUndo(view: View, release: Release, ctx: Context): readonly Change[
     'waiting',
     'failed',
   ).filter(({ name }) => !isExcused(view, release, name, ctx.now));
-  // a service that did not run before either may never run, so it is awaited only while its rollback goes well
+  // `work.broken` lists the services that did not run before the release. They may never run, so each is awaited only while it progresses.
   const awaited = unconverged.filter(
     ({ name }) => !work?.broken?.includes(name) || isProgressing(view, name, ctx.now),
   );
@@ -133,4 +139,5 @@ function removeCreated(draft: Draft, created: ReleaseWork['created']) {
   return { errors: inAnyOrder(removals).map(({ message }) => message), steps };
 }
 
+/** Reports whether the stack has a release history, and so needs `planStack`. */
 export const needsPlan = (view: View, stack: string): boolean => historyOf(view, stack).length > 0;

@@ -23,6 +23,7 @@ import { brokenServices, ranForMs } from '../../../releases/standing.ts';
  * a deploy, for example with `docker service update`.
  */
 
+/** The fields of a new release that the caller supplies. Its `content` is the stack's services, networks, secrets and configs. */
 export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
 /** Adds a release to the draft. A deploy that changes nothing (`isRepeat`) reuses the last release's number. */
@@ -52,8 +53,11 @@ export function recordFirst(draft: Draft, stack: string, content: StackContent):
 const leftoverMs = 3_600_000;
 
 /**
- * Reports whether `content` is only the remains of a failed release: a service that failed is still as it failed, or has its earlier
- * version back while other services have the new one. A service that the release did not change does not count.
+ * Reports whether `content` is only the remains of a failed release. That is so if any service that failed in the release:
+ * - is still exactly as the release deployed it;
+ * - or is back at its version from the last good release;
+ * - or has the last good release's image again, which the failed release had changed.
+ * A service that the failed release did not change is ignored.
  */
 function isLeftover(view: View, release: Release, content: StackContent): boolean {
   const { failure, stack } = release;
@@ -77,7 +81,12 @@ const mayStillLoop = (view: View, { loop, content }: Release, present: StackCont
   !driftedIn(content, present).some((one) => one.name === loop.service && one.hasOtherImage) &&
   !hasRecovered(view, loop.service, now);
 
-/** Turns the drift that ran well into releases, before another release replaces it. */
+/**
+ * Records drifted states of the stack that ran well as releases, so that a rollback can return to them after the next release.
+ * It writes to the draft, and returns the added releases. The candidates are the earlier snapshots in `drifts`, and the present state
+ * if that runs well. A candidate is skipped if it is the remains of a recently failed release, or equals the last good release.
+ * It also updates the current release's `loop`. It does nothing while a release is unfinished or is fetching its images.
+ */
 export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   const { view, ctx } = draft;
   const [current, present] = [currentOf(view, stack), contentOf(view, stack)];

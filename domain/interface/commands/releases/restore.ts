@@ -94,7 +94,10 @@ export class Restore {
     ]);
   }
 
-  /** Chooses the version to use for a recorded secret or config. If that is an older one of this stack, it gets the name back. */
+  /**
+   * Chooses the version to use for a recorded secret or config, and notes its ID in `#ids`.
+   * If the chosen version belongs to this stack and has been replaced, it becomes the current version of its name again.
+   */
   #secretOrConfig(file: FileVersion): void {
     const [draft, { kind, name }] = [this.#draft, file];
     const isPreserved = this.#interim.keptFiles.some(({ id }) => id === file.id);
@@ -124,6 +127,7 @@ export class Restore {
     this.#ids.set(id, known?.id ?? this.#draft.run(networkCreate, { spec }));
   }
 
+  /** Restores one service to its recorded spec, `old`, or recreates the service if it was removed. Throws if that is impossible. */
   #service({ id, spec: old }: StackContent['services'][number], current?: StackContent): void {
     const { view, ctx } = this.#draft;
     if (this.#interim.keepsService(old.Name)) return;
