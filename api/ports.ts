@@ -34,10 +34,10 @@ export type SignClient = (cluster: Cluster, clientId: string, request: string) =
 /** Names the user who opened a connection to a Unix socket, such as `user alice`; undefined if that is unknown. */
 export type UserOf = (socket: Socket) => Promise<string | undefined>;
 
-/** Called before natswarm creates a tag on this node. Resolves with the function that records it for `image prune`. Neither rejects. */
+/** Call this before creating an image tag on this node. The resolved function records the tag for `image prune`. Both never reject. */
 export type TrackImage = (name: string, buildMs?: number) => Promise<() => Promise<void>>;
 
-/** Begins the span of a request that changes something. Without a valid `traceparent` of its client it begins a trace. */
+/** Begins the tracing span of a request that changes something. Starts a new trace if the client sent no valid `traceparent`. */
 export type TraceRequest = (name: string, traceparent: string) => RequestSpan | undefined;
 interface RequestSpan {
   readonly traceparent: string;
@@ -46,6 +46,7 @@ interface RequestSpan {
 
 /** The swarm, as this daemon reaches it. Every method throws `Fault`s with Docker's texts. */
 export interface LocalSwarm {
+  /** Returns this node's swarm status, as `docker info` shows it. */
   local(): LocalState;
   /** Returns the new node's ID. */
   init(request: InitRequest): Promise<string>;
@@ -71,14 +72,15 @@ export interface LocalSwarm {
   leadLogFrom(nodeId: string): Promise<void>;
   /** Archives this manager's state and copies that of the other managers. It repairs a manager whose state contradicts the log. */
   follow(): Promise<void>;
+  /** Returns the tree of the actors that run on this node. */
   tree(): NodeTree;
   /** Returns this manager's state, however old. Rejects if the manager has not been part of a majority since it started. */
   lastState(): Promise<View>;
   /** Returns the actor trees of these nodes, in the same order, and those of the named bus clients. */
   trees(nodeIds: readonly string[], clients?: readonly string[]): Promise<readonly NodeTree[]>;
-  /** Lists the nodes' tags, or those of the references in `only` that they have. */
+  /** Lists the images on each of these nodes. With `only`, the lists are limited to those image references. */
   images(nodeIds: readonly string[], only?: readonly string[]): Promise<readonly ImagesOfNode[]>;
-  /** Removes images of these nodes that natswarm has brought there and that nothing uses; with `isDry` it only finds them. */
+  /** Removes the unused images that natswarm has put on these nodes. With `isDry`, it only lists them. */
   pruneImages(nodeIds: readonly string[], isDry: boolean): Promise<readonly ImagesOfNode[]>;
   /** Resolves an image name to the local builds that nodes currently have for it, as opposed to images from a registry. */
   resolveLocalImages(image: string): Promise<ResolvedImages>;

@@ -66,13 +66,15 @@ const headMs = 60_000;
 const idleMs = 600_000;
 
 /**
- * Opening a log is followed by a pause of this many times its duration, because it costs the task's node and engine more than this manager.
+ * After opening a task's log, the API pauses for this multiple of the time that the opening took. Opening a log costs the task's node and
+ * engine more than it costs this manager.
  */
 const logPauseFactor = 9;
 
 const engineAt = (path: string): EngineClient =>
   new EngineClient(path, `Cannot connect to the Docker Engine at unix://${path}. Is it running?`);
 
+/** Creates the API with all of its routes. It accepts no connections until `listen` is called. */
 export function createApi(options: ApiOptions): Api {
   const { swarm, runDir, signClient, wallNow, log, metrics, open = [] } = options;
   const closing = new AbortController();
@@ -164,6 +166,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
   };
 }
 
+/** Creates the HTTP server for one socket. Ordinary requests go to the router; upgrades and bulk transfers take over the connection. */
 function frontServer(
   deps: Deps,
   router: ApiRouter,

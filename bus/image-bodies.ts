@@ -64,8 +64,15 @@ const cleanupRequest = v.object({ cleanup: countWithin(1, 99), keep });
 export type CleanupRequest = Readonly<v.InferOutput<typeof cleanupRequest>>;
 
 /**
- * A manager's image request to a node. In the order of the union: offer an image, report whether it has a build, fetch an image,
- * list all images, name those that it can serve to other nodes, list those that may be removed, remove some of these, or clean up.
+ * A manager's image request to a node. The first field of each variant says what the node must do:
+ * - `image`: offer this image to other nodes.
+ * - `locate`: report whether it has one of the pinned builds.
+ * - `push`: fetch this image from `sources`.
+ * - `list`: list its images, up to this number.
+ * - `names`: name the images that it can serve to other nodes, up to this number.
+ * - `fetched`: list the images that may be removed, up to this number.
+ * - `remove`: remove these images.
+ * - `cleanup`: free disk space, as described at `cleanupRequest`.
  */
 const imageRequest = v.union([
   v.object({ image, pins: v.exactOptional(pins), isForFetch: v.exactOptional(v.boolean()) }),
@@ -87,7 +94,7 @@ const locateReply = v.object({ ok: v.literal(true), hasBuild: v.boolean() });
 export const hasBuildFrom = (body: unknown): boolean | undefined =>
   readAs(locateReply, body)?.hasBuild;
 
-/** Requests that a node fetch an image for a release. An empty credential stands for none. */
+/** Requests that a node fetch an image for a release (a stack deploy). An empty string in `credentials` means an anonymous pull. */
 const prefetchRequest = v.object({
   prefetch: image,
   releaseId: shortName,

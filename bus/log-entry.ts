@@ -21,7 +21,7 @@ const fields = v.custom<Readonly<Record<string, unknown>>>(
 const doneCommand = v.object({ id: name, result: v.optional(v.unknown()) });
 export type DoneCommand = Readonly<v.InferOutput<typeof doneCommand>>;
 
-/** The command that caused some changes of a record. Changes that managers make by themselves have none. */
+/** The command that caused some changes of a record. Changes that managers make by themselves have no cause. */
 const cause = v.object({
   command: name,
   /** Its sender, such as `client deployer`. */
@@ -34,7 +34,7 @@ const cause = v.object({
 });
 export type Cause = Readonly<v.InferOutput<typeof cause>>;
 
-/** The trace that some changes of a record belong to. What follows from them, on whichever manager, continues it. */
+/** The trace that some changes of a record belong to. Work that results from these changes continues the trace, on any manager. */
 const tracedChanges = v.object({
   /** The span that made them (W3C Trace Context). */
   traceparent: name,

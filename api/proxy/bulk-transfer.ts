@@ -114,7 +114,7 @@ class BulkTransfer {
     if (this.#framing?.isDone === true) this.#finish();
   }
 
-  /** Handles the engine closing its connection. That is a regular end only after the head, and for a body without a declared length. */
+  /** Handles the engine closing its connection. That is an error, unless the response's head has arrived and declares no body length. */
   #onEnd(): void {
     if (this.#head === undefined && this.#framing === undefined) this.#finish();
     else this.#fail(this.#engine.unavailableError());

@@ -14,8 +14,9 @@ const containerPath = /^\/containers\/([^/]+)\/(attach|wait)$/;
 export type OnStreamEnd = (isCut: boolean) => void;
 
 /**
- * Fails the commands whose hijacked stream was cut. Such a stream has no end marker, so its client takes a cut for the end and trusts
- * the exit code. The request for that code must therefore fail: the inspection of an exec, or the wait for an attached container.
+ * Makes `docker exec` and `docker attach` fail if their raw (hijacked) stream was interrupted, or "cut". Such a stream has no end marker,
+ * so the client mistakes a cut for the normal end and trusts the exit code. The request for the exit code must therefore fail. That
+ * request is the inspection of an exec, or the `wait` for an attached container.
  *
  * An exec has a marker file while its stream is open, and keeps it if the stream is cut. Every file that a starting daemon finds thus
  * stands for a cut stream, even after a crash. A wait needs no file, because its connection closes with the daemon.

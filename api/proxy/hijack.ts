@@ -36,6 +36,11 @@ export class FrontRequest extends IncomingMessage {
     if (#isUpgrade in this) this.#isUpgrade = value;
   }
 
+  /**
+   * Decides whether natswarm takes the raw connection from Node's HTTP server. The body's length must be unambiguous, and:
+   * - On natswarm's own paths, the request must be an upgrade to the route that forwards a connection to a task.
+   * - On the engine's paths, the request must be an upgrade, a POST that may hijack, or a bulk transfer such as an image save.
+   */
   #isTakenOver(): boolean {
     const target = parseTarget(this.url ?? '');
     if (target.kind !== 'ok') return false;
@@ -212,7 +217,7 @@ function join(
   watchOutcome(fromClient, fromEngine, watch);
   if (fromClientFirst.length > 0) fromEngine.write(fromClientFirst);
   if (fromEngineFirst.length > 0) fromClient.write(fromEngineFirst);
-  // the other side is gone; reading on shows when the client ends
+  // The engine's connection is gone. Keep reading from the client, because only a read detects that the client has closed too.
   fromEngine.on('close', () => fromClient.resume());
   fromClient.on('close', () => fromEngine.destroy());
   fromClient.resume();

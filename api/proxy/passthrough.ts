@@ -42,7 +42,7 @@ export function passThrough(
   toEngine.on('continue', () => res.writeContinue());
   toEngine.on('error', () => {
     if (res.writableEnded) return;
-    // the engine has just closed an idle connection
+    // An error on a reused connection means that the engine has just closed it as idle. Retry once on a new connection.
     if (toEngine.reusedSocket && !res.headersSent) passThrough(deps, call, body, false);
     else sendError(req, res, identity.headers, engine.unavailableError());
   });
@@ -64,7 +64,7 @@ function sendBody(req: IncomingMessage, toEngine: ClientRequest): void {
 
 /**
  * Sends the engine's response to the client.
- * @param engine whose network IDs are replaced in the answer
+ * @param engine if given, this engine's network IDs in the response are replaced with the swarm's network IDs
  */
 function relay(response: IncomingMessage, res: ServerResponse, engine?: EngineClient): void {
   if (res.headersSent || res.destroyed) {
@@ -84,7 +84,7 @@ function relay(response: IncomingMessage, res: ServerResponse, engine?: EngineCl
     sendWhole(response, res, engine).catch(() => res.destroy());
     return;
   }
-  // streams begin with a head only: the client must receive it before the first line
+  // A stream may send no data for a long time, so the client must receive the headers now.
   res.flushHeaders();
   const body = engine === undefined ? response : Readable.from(withClusterIds(engine, response));
   body.on('error', () => res.destroy());

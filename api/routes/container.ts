@@ -36,7 +36,7 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
       filters === '' ? call : { ...call, raw: `${path}?${params.toString()}` },
     );
   }
-  // The engine must not count the containers that are left out here; with a limit it also returns stopped ones.
+  // The `is-task` filter is applied here, so the limit must be applied here too, after the filter. In Docker a limit implies `all`.
   const limit = Number(params.get('limit') ?? 0);
   if (limit > 0) params.set('all', '1');
   params.delete('limit');

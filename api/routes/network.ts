@@ -53,6 +53,9 @@ import { isBefore } from '../http/version.ts';
 import { networkView, predefinedNetworkView } from '../view/network.ts';
 import { inspectedNetwork, standInView } from '../view/network-use.ts';
 
+// A swarm network exists in the cluster state (`stored`). On a node where containers use it, the engine has a "stand-in": a local network
+// that implements one subnet. `here` is a network's entry in this node's engine, and `more` lists the stand-ins of further subnets.
+
 type NetworkHandler = (deps: Deps, call: RouteCall) => Promise<RouteReply | undefined>;
 
 /** Returns Docker's /networks routes (swarm-compat §2.8), which present the swarm's networks and the engine's as one set. */
@@ -78,8 +81,8 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
     const known = await knownNetworks(deps);
-    // If swarm networks are wanted but the state is unreadable, throw, so that the router retries with the last known state. Without even
-    // that state, only a request with a `scope` filter fails: Compose still needs the engine's networks.
+    // If swarm networks are wanted but the state is unreadable, throw, so that the router retries with the last known state. If there is
+    // no last known state either, only a request with a `scope` filter fails, because Compose still needs the engine's networks.
     const isIncomplete = known.lacksState && filters.exact('scope', 'swarm');
     if (isIncomplete && (filters.has('scope') || (await deps.swarm.lastState().catch(() => false))))
       known.requireState();
@@ -131,8 +134,8 @@ async function inspect(deps: Deps, call: RouteCall): Promise<RouteReply | undefi
 }
 
 /**
- * Returns the network that a request names. Without a leader, one that neither the engine nor the last known state has is not found,
- * as in Docker. `docker inspect` needs that response to go on to volumes, and Compose to create its network.
+ * Returns the network that a request names. Without a leader, a network that is in neither the engine nor the last known state gets a 404,
+ * as in Docker. `docker inspect` needs the 404 to go on to volumes, and Compose needs it to create its network.
  */
 async function requestedNetwork(
   { swarm, engine }: Deps,
@@ -174,7 +177,7 @@ async function inspectOfCluster(
   return standInView(whole);
 }
 
-/** Returns the rows of a network's endpoint table, or none if one of its users cannot be read, so that the network is still shown. */
+/** Returns the rows of a network's endpoint table. If building the table fails, returns no rows, so that the network is still shown. */
 function rowsOf(view: View, id: string): readonly TableRow[] {
   try {
     return tableOf(view, id);
@@ -255,8 +258,10 @@ async function createInCluster(
 }
 
 /**
- * Creates a network with a plugin driver. The leader knows whether the plugin has global scope. If it does not, or if the leader lacks the
- * plugin, the network is created on this node only.
+ * Creates a network with a plugin driver. A plugin with global scope needs a swarm network, and any other plugin a local network.
+ * - A manager first asks the leader, which creates a swarm network if it has the plugin and the plugin's scope is global.
+ * - Otherwise, also on a worker or without a leader, the network is created in this node's engine.
+ * - If that network turns out to have global scope, it is removed again, and the error says why no swarm network could be created.
  */
 async function createByPlugin(
   deps: Deps,
@@ -278,7 +283,7 @@ async function createByPlugin(
     else if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
   }
   const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
-  // The new network reveals the plugin's scope. A global one needs the swarm, so it is removed, and the error says what prevented that.
+  // The new network reveals the plugin's scope.
   if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
     return { status: 201, body: made };
   await removeEngineNetwork(engine, made.Id);
@@ -303,11 +308,14 @@ const fromWorker = (): HttpError =>
 
 const builtin: ReadonlySet<unknown> = new Set(['bridge', 'host', 'none']);
 
-/** Reports whether a create request is for a swarm network. Invalid JSON counts as not, and the engine refuses it. */
+/**
+ * Reports whether a create request is for a swarm network. Returns false for invalid JSON, which the engine then refuses. Throws for an
+ * overlay network with the scope `local`.
+ */
 function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
   const scope = fields.get('scope');
   if (scope === 'swarm') return true;
-  // configurations for other networks are the engine's, with any driver
+  // A config-only network belongs to the engine, whatever its driver.
   if (fields.get('driver') !== 'overlay' || fields.get('configonly') === true) return false;
   if (scope === 'local')
     throw new HttpError(403, 'cannot downgrade network scope for overlay networks');
@@ -342,7 +350,7 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
     addresses: addressesIn(json, [network]),
     ...ownDnsOf(container),
   });
-  // a stopped container exchanges its old addresses for the new ones
+  // A stopped container that is already on the network is disconnected first, so that it gets the new addresses.
   if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
   const [name = network.name] = Object.keys(place.endpoints);
   // The body may set a MAC address for this network, which older API versions do not support.

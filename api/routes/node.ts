@@ -58,7 +58,7 @@ export const nodeActions: Omit<ObjectActions, 'create'> = {
       throw unknownObject('node', word);
     }
     const result = await swarm.command('node.update', { id: node.id, version, spec, ...caller });
-    // `node` is from before the update, so this may have been a promotion. Otherwise the wait returns at once.
+    // `node` is from before the update, so a worker may just have been promoted. If it was not promoted, the wait returns at once.
     if (node.spec.Role === 'worker') await untilPromoted(swarm, node.id, signal);
     return okOrWarnings(result);
   },

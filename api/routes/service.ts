@@ -69,6 +69,7 @@ export function serviceRoutes(deps: Deps): Routes {
   };
 }
 
+/** Returns the registry credential that the request carries, if any. */
 const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
   const auth = req.headers['x-registry-auth'];
   return typeof auth === 'string' && auth !== '' ? { registryAuth: auth } : {};
@@ -87,7 +88,10 @@ function isScaleCommand(call: RouteCall, spec: unknown): boolean {
   return isFromCli(call) && !hasAuth && isInspected;
 }
 
-/** Resolves the spec's image name to the nodes' local builds, unless it is pinned or must mean the same image as in `before`. */
+/**
+ * Finds the builds that the nodes have for the spec's image name. Returns `{}` if the image is pinned to a digest, or if the update must
+ * keep the image of `before`, the service's current spec.
+ */
 export async function resolveSpecImages(
   deps: Deps,
   spec: unknown,

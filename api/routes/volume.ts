@@ -23,7 +23,7 @@ export function volumeRoutes(deps: Deps): Routes {
   };
 }
 
-/** Reports whether a request can involve cluster volumes: only on a manager, from API version 1.42. The engine handles the others alone. */
+/** Reports whether a request can involve cluster volumes: only on a manager, from API version 1.42. Other requests go to the engine. */
 function hasClusterVolumes({ swarm }: Deps, { version }: RouteCall): boolean {
   const local = swarm.local();
   return local.state === 'active' && local.manager && minorOf(version) >= 42;

@@ -70,7 +70,7 @@ async function readPast(query: PastEventsQuery): Promise<PastPage> {
 /** A computation on the state. It awaits `rest` regularly, which yields the CPU, and throws if the client has disconnected. */
 type Work = (view: View, rest: () => Promise<void>) => Promise<object>;
 
-/** Returns a function that runs work on a copy of the state, with limits for memory and CPU time. */
+/** Returns a function that runs previews and past-state reconstructions. It limits how many run at once, and paces their CPU use. */
 function copyWork({ swarm, closing }: Deps): (call: RouteCall, work: Work) => ReturnType<Handler> {
   const turns = new Turns(previewPauseFactor);
   let open = 0;

@@ -83,7 +83,7 @@ export function mergeInfo(
   const ofSwarm = 'Warnings' in swarm ? [twoManagersWarning] : [];
   return {
     ...engineFields,
-    // the CLI lists the engine's labels, and no other text that is not a warning
+    // The version is added as a label, because labels and warnings are the only free text that `docker info` prints.
     ...extended(engineFields, 'Labels', version === '' ? [] : [`natswarm.version=${version}`]),
     ...extended(engineFields, 'SecurityOptions', encryptsNetworks === true ? [encryption] : []),
     Swarm: swarm,

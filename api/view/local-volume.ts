@@ -32,8 +32,8 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const lastBackupAt = lastBackupOf(home);
   // `homesOf` and `isHome` select the copies that tasks are tied to, as opposed to leftover or incoming ones.
   const outdated = homesOf(home).filter(isOutdatedCopy);
-  // A copy with its own `volume` is a spare: a second Docker volume with incoming or replaced data. It is hidden if it holds nothing of
-  // value and is about to be deleted, which `proof: 'none'` says: no other copy has to be confirmed first.
+  // A copy with a `volume` field is a spare: a second Docker volume with incoming or replaced data. A spare with `proof: 'none'` is hidden.
+  // It holds nothing of value and is about to be deleted, without waiting for another copy to be confirmed.
   const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,

@@ -22,6 +22,7 @@ import { portType } from '../../domain/spec/ports.ts';
 import { serviceType, taskType } from '../../domain/spec/service.ts';
 import { containerType, genericType } from '../../domain/model/task-types.ts';
 
+/** Returns the value if it is an object, and otherwise `{}`. `textOf` and `integerOf` likewise fall back to '' and 0. */
 export const fieldsOrNone = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : {};
 
@@ -31,6 +32,10 @@ export const integerOf = (value: unknown): number =>
 /** Returns a non-negative integer, for fields that Go reads as unsigned. */
 export const unsignedOf = (value: unknown): number => Math.max(0, integerOf(value));
 
+// The schemas follow Go's JSON rules: an `always` field gets its zero value if missing, an `omitEmpty` field is left out if empty, and a
+// `pointer` field is optional. `readerOf` turns a schema into a tolerant reader.
+
+/** Reads a node's description: its hostname, platform, resources and engine. */
 export const readDescription = readerOf(
   struct('description', {
     hostname: always(textType()),
@@ -126,6 +131,7 @@ export const readPluginNetwork = readerOf(
     options: omitEmpty(stringMap),
   }),
 );
+/** Returns all subnets of an overlay network. The first subnet is stored at the top level, and the others in `more`. */
 export function readSubnets(overlay: unknown) {
   const { more = [], ...first } = readOverlay(overlay);
   return [first, ...more] as const;

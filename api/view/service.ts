@@ -31,6 +31,7 @@ type TaskSpecView = Omit<TaskSpec, 'ContainerSpec'> & {
   readonly ContainerSpec?: ReturnType<typeof containerView>;
 };
 
+/** Returns a task spec as the API shows it, without credentials and internal fields. */
 export function taskSpecView(stored: TaskSpec): TaskSpecView {
   const spec = readTaskSpec(stored);
   const { ContainerSpec, ...other } = spec;

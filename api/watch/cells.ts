@@ -72,7 +72,7 @@ export function cellsOf(
   return cells;
 }
 
-/** Returns the task that represents the slot: the newest wanted one, or else one that failed and was not replaced. */
+/** Returns the task that represents the slot: the newest task that should run, or else a failed task that was not replaced. */
 function shownTask(slot: Slot, replicas: number): Task | undefined {
   const wanted = slot.tasks.findLast(({ desired }) => isWanted(desired));
   if (wanted !== undefined) return wanted;
@@ -91,7 +91,16 @@ function runningStateClassifier(
   return (task, node) => (check.isDirty(task, node) ? cellState.last : cellState.next);
 }
 
-/** Returns the cell state of a task and when it began, or undefined for a completed task. */
+/**
+ * Returns a task's cell state and when that state began. The first matching rule decides:
+ * - The task failed or was rejected: `failed`.
+ * - The task completed: no cell (undefined).
+ * - The task is unfinished on a node that is down: `lost`.
+ * - The task is unhealthy: `failed`.
+ * - The task is running: the state that `runningStateOf` returns.
+ * - The task waits out the restart delay after its predecessor failed: `failed`.
+ * - Otherwise `waits` without a node, and `starts` with a node.
+ */
 function stateOf(
   task: Task,
   slot: Slot,
@@ -119,7 +128,7 @@ function stateOf(
   return { state: hasNoNode ? cellState.waits : cellState.starts, since: status.at };
 }
 
-/** Returns the task's node if it is down and the unfinished task is meant to stop, as it is once it has been replaced. */
+/** Returns the task's node if that node is down, and the task is unfinished but meant to shut down, as it is after being replaced. */
 function downNodeOfReplaced(
   { status, desired, nodeId }: Task,
   view: Pick<View, 'node'>,

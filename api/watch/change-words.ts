@@ -52,7 +52,7 @@ const exitWords = ({ exitCode }: EventData): string =>
 function progressParts(data: EventData): readonly string[] {
   const { run, update, by } = data;
   if (run !== undefined) return [`run ${run.replace('-', ' ')}${exitWords(data)}`];
-  // `by` is the sender of a command. Only the leader's own changes, which have none, report the progress of an update.
+  // `by` is the sender of a command. The progress of an update is reported only for changes without `by`, which the leader makes itself.
   if (by !== undefined || update?.state === undefined) return [];
   if (update.state === 'updating') return ['update started'];
   // A new spec without a rollout, such as the autoscaler's, keeps the state of an earlier update.

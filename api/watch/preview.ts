@@ -18,7 +18,11 @@ import { isTerminal, isWanted } from '../../domain/common/task-state.ts';
 import type { Outcome, PlannedTask } from './responses.ts';
 import { shownTaskName } from './row-of.ts';
 
-/** Limit for the tasks of one list. */
+// Previews a command for the dashboard. A "rehearsal" applies the command to a copy of the state, and simulates the orchestrator, the
+// scheduler and the nodes. A "control run" is a rehearsal without the command, which shows what would have changed anyway.
+// A slot is one replica's position in a service, and its "wanted" task is the task that should run there.
+
+/** The maximum number of tasks in each list of the result. */
 const listMax = 200;
 
 /** Commands that affect tasks. */
@@ -32,7 +36,7 @@ const previewableCommands: ReadonlySet<string> = new Set([
 ]);
 /** The maximum number of planning rounds. A change takes several: tasks stop, and others are assigned and then start. */
 const roundsMax = 100;
-/** An update keeps its parallelism for so many rounds, which shows where it stalls. Then all other tasks follow at once. */
+/** An update keeps its parallelism for this many rounds, which shows where it stalls. Then all remaining tasks are replaced at once. */
 const pacedRounds = 80;
 /** A preview stops after this many changes, because it must be fast and must not delay commands. */
 const changesMax = 4_000;
@@ -178,7 +182,8 @@ class Rehearsal {
   }
 
   /**
-   * Plans each service once, and returns why work remains. If a service only waits for a delay, the simulated clock jumps to its end.
+   * Plans each service once, applies the plans, and returns why work remains. If a service only waits for a delay, the simulated clock
+   * jumps to the end of that delay.
    * Time stands still for jobs, because their next runs, deadlines and expiry are not effects of the command.
    */
   #plan(): readonly ServiceReason[] {
@@ -227,7 +232,11 @@ class Rehearsal {
   }
 
   /**
-   * Compares the wanted task of each slot before and after the simulation.
+   * Compares the wanted task of each slot before and after the simulation, and sorts the slot into one list:
+   * - `created`: the slot had no task, or its pending task starts only because of the command.
+   * - `waiting`: the slot's new task is still pending.
+   * - `replaced`: the slot has a new task instead of its previous task.
+   * - `removed`: the slot no longer has a task.
    * @param control the state that would result without the command; its changes are omitted
    */
   #compare(control = this.#before): Omit<Outcome, 'reasons'> {
@@ -270,8 +279,8 @@ class Rehearsal {
   }
 
   /**
-   * Reports whether the slot's new task is no effect of the command, because the control run has created one too. It still counts as an
-   * effect if it is pending only with the command, or if the previous task's node is drained.
+   * Reports whether the slot would get a new task even without the command, because the control run has created a task there too.
+   * The new task still counts as the command's effect if it is pending only with the command, or if the previous task's node is drained.
    */
   #changesAnyway(previous: Task | undefined, next: Task, controlTask: Task | undefined): boolean {
     if (controlTask === undefined || controlTask.id === previous?.id) return false;

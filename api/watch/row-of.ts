@@ -37,7 +37,7 @@ export const nodeName = ({ id, description }: Node): string => textOf(descriptio
 export const shownTaskName = (task: Task): string =>
   task.slot === 0 && task.nodeId === '' ? task.serviceName : taskName(task);
 
-/** Reports whether a service's row may change with its tasks. */
+/** Reports whether a service's row shows task counts, and so may change with its tasks. That is true of global services and jobs. */
 export const countsTasks = ({ spec }: Service): boolean => spec.Mode.Replicated === undefined;
 
 export function nodeRow(node: Node, view: Pick<View, 'tasksOfNode'>): PageNode {
@@ -63,6 +63,7 @@ export function nodeRow(node: Node, view: Pick<View, 'tasksOfNode'>): PageNode {
   };
 }
 
+/** Returns a service's dashboard row. Fields without a value are left out, to keep the stream small. */
 export function serviceRow(
   service: Service,
   view: Pick<View, 'tasksOfService' | 'get'>,

@@ -1,7 +1,11 @@
 import type { UpdateState } from '../../domain/model/objects.ts';
 import type { Problem } from '../../domain/monitoring/problems/problem.ts';
 
-/** The lines of `GET /natswarm/watch`. Times are ms since 1970, by the manager's clock; sizes are bytes. */
+/**
+ * The JSON lines of `GET /natswarm/watch`, the dashboard's stream: first a `Whole`, then `Changes`. A "cell" is one task slot on the
+ * dashboard's map. Nodes, services and cells are referred to by small numbers, which are their positions in the lists of `Whole`.
+ * Times are ms since 1970, by the manager's clock; sizes are bytes.
+ */
 
 /** The values of `CellColumns.state`. */
 export const cellState = {
@@ -38,7 +42,7 @@ export interface Whole {
   readonly cells: CellColumns;
   /** The problems that need an operator's attention. `troubles` is their wire name. */
   readonly troubles: readonly ProblemRow[];
-  /** The problems that are often intended. */
+  /** Conditions that are worth showing but are often intentional. */
   readonly notices: readonly ProblemRow[];
   readonly load: readonly LoadRow[];
 }
@@ -76,7 +80,7 @@ export interface SwarmRow {
   /** Name of the responding node. */
   readonly hostname: string;
   readonly version: string;
-  /** Number of the leader. Absent without one: then nothing can change. */
+  /** The leader's node number. Absent while the swarm has no leader, in which case the state cannot change. */
   readonly leader?: number;
   /** Present if the swarm encrypts the traffic of all overlay networks. */
   readonly encrypted?: true;

@@ -52,7 +52,10 @@ export class WatchSession {
     this.#picture.note(changes);
   }
 
-  /** Returns the next line for connected readers, or undefined if there is nothing to send. Rejects if this node has lost the state. */
+  /**
+   * Brings the dashboard's rows up to date, and returns the changes as the next line for connected readers. Returns undefined on the first
+   * call, and if nothing has changed and no heartbeat is due. Rejects if this node is no longer a manager of the same swarm.
+   */
   async next(hasNewReader = false): Promise<string | undefined> {
     const { swarm, clock, wallNow } = this.#ports;
     if (!swarm.local().manager) throw new Error('this node is no longer a manager');
@@ -83,7 +86,7 @@ export class WatchSession {
     const { index } = this.#view;
     const at = this.#ports.wallNow();
     const missed = from && this.#recent.after(from);
-    // the last line has the current index
+    // An empty line of changes follows the missed lines, to give the reader the current index.
     if (missed !== undefined) return missed + lineOf({ kind: 'changes', index, at });
     return lineOf({
       kind: 'whole',

@@ -60,7 +60,10 @@ const generation = 0;
 
 /**
  * The history of the cluster, in encrypted files of this manager. They are written in the background and never synced: a power
- * failure costs the last seconds, and no command waits for the disk. Readers receive gaps as such.
+ * failure loses the last seconds, but no command waits for the disk. A page with `isWhole: false` tells a reader that items are missing.
+ *
+ * A "record" is one transaction of the state log, identified by its index. An "item" is an event from a record. An "entry" is a batch of
+ * the items of consecutive records, and a file is a sequence of entries.
  */
 export class FileArchive<T extends PlacedChange> implements Archive<T> {
   readonly #options: ArchiveOptions;
@@ -70,7 +73,9 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   #open: { readonly writer: FrameWriter; readonly file: ArchiveFile; upTo: number } | undefined;
   /** Items that were added but are not queued for writing yet. */
   #unsaved: T[] = [];
+  /** The index of the last record that `#save` has handled. */
   #savedUpTo: number;
+  /** The index of the last record that was added. */
   #upTo: number;
   #timer: NodeJS.Timeout | undefined;
   #entriesWaiting = 0;
@@ -89,7 +94,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     try {
       const files = filesIn(dir);
       this.#files = files.filter(({ after }) => after < index);
-      // These are newer than the state, so they belong to another one: a backup was restored.
+      // Delete files that begin at or after the state's newest record. They belong to another history, as after restoring a backup.
       for (const { name, after } of files) if (after >= index) rmSync(join(dir, name));
     } catch (error) {
       onFault(error);
@@ -98,7 +103,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   add(items: readonly T[], index: number): void {
     this.#upTo = index;
-    // a record without items is saved too, or it would be a gap after a crash
+    // The index of a record without items is saved too. Otherwise the record would look like a gap after a crash.
     for (const item of items) this.#unsaved.push(item);
     if (this.#unsaved.length >= itemsUnsavedMax) this.#save();
     else this.#timer ??= setTimeout(() => this.#save(), saveMs);
@@ -220,7 +225,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     return hasProgress ? { items, next: { after: upTo }, isWhole: true } : undefined;
   }
 
-  /** Returns a file's entries. The last file read is cached, because readers go page by page, and after a restart all read the newest. */
+  /** Returns a file's entries. The last file read is cached: clients read page by page, and after a restart all read the newest file. */
   async #entriesOf({ name, bytes }: ArchiveFile): Promise<readonly Entry<T>[]> {
     if (this.#lastRead?.name !== name || this.#lastRead.bytes !== bytes)
       this.#lastRead = { name, bytes, entries: await this.#readFile(name) };

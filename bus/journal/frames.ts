@@ -37,7 +37,7 @@ const fileHeaderBytes = 72;
 const frameMagic = Buffer.from('FRME');
 const frameHeaderBytes = 16;
 const tagBytes = 16;
-/** Longer frames are never written: they are damage. */
+/** The maximum length of a frame. A greater length in a frame's header means that the file is damaged. */
 const frameBytesMax = 16 * 1024 * 1024;
 const scanBytes = 1024 * 1024;
 

@@ -27,8 +27,9 @@ const frameBytes = 1024 * 1024;
 const segmentName = /^segment-(\d{10})$/;
 
 /**
- * A manager's encrypted journal: a checkpoint, and segments with the records after it. The state log is durable without
- * it, so it is written in batches, off the path of commits; what a crash cuts off is read from the log again.
+ * A manager's encrypted journal: a checkpoint (a snapshot of the state), and segment files with the log records after the checkpoint.
+ * The state log is durable without the journal, so the journal is written in batches and commits do not wait for it. Records that a crash
+ * cuts off are read from the log again.
  */
 export class FileJournal implements Journal {
   readonly #options: JournalOptions;
@@ -87,6 +88,7 @@ export class FileJournal implements Journal {
     return this.#enqueue(() => this.#writeBuffer());
   }
 
+  /** Writes a new checkpoint, and removes the segments whose records it covers. */
   checkpoint(checkpoint: Checkpoint): Promise<void> {
     return this.#enqueue(async () => {
       // records after the checkpoint begin a new file, so that the old ones can be removed
@@ -123,7 +125,7 @@ export class FileJournal implements Journal {
         written += frame.length;
       }
     } catch (error) {
-      // the file may end in half a frame, so the rest goes into a new one; a file without a whole frame is useless
+      // The file may end in half a frame, so the remaining records go into a new file. Files without any whole frame are removed.
       await this.#endSegment().catch(() => {});
       await this.#dropSegments(0).catch(() => {});
       throw new JournalError(`the journal cannot be written: ${(error as Error).message}`, {

@@ -4,6 +4,9 @@ import type { NodeRole, NodeSpec } from '../../../domain/model/spec.ts';
 import { compact } from '../../../domain/common/compact.ts';
 import { type History, type Step, unknownTime } from './history.ts';
 
+// Reconstructs a node as it was at a past time, `at`. A `Step` is one event of the node. Its `History` has the events `before` and `after`
+// that time, oldest first. `unknownTime` (0) stands for a time that the events do not reveal.
+
 const changesState = ({ state, previousState }: Step): boolean => state !== previousState;
 
 /**
@@ -58,8 +61,8 @@ const removedNode = ({ id = '', hostname = '', role, availability }: Step): Node
 });
 
 /**
- * Returns the node's availability at the requested time. Events do not record the previous value, so without an earlier event a change is
- * assumed to be a drain or pause, or the end of a drain.
+ * Returns the node's availability at the requested time. Events do not record the previous value. So if there is no earlier event and the
+ * next event changed the availability, the value is guessed: `drain` before a change to `active`, and `active` before any other change.
  */
 function availabilityAt(spec: NodeSpec, { before, after }: History): NodeSpec['Availability'] {
   const [last, next] = [before.at(-1), after[0]];

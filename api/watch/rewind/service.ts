@@ -5,6 +5,9 @@ import { convertServiceSpec } from '../../../domain/spec/service.ts';
 import { stackLabel } from '../../../domain/spec/labels/stack.ts';
 import { type History, lookBackMs, type Step, unknownTime } from './history.ts';
 
+// Reconstructs a service as it was at a past time, `at`. A `Step` is one event of the service. Its `History` has the events `before` and
+// `after` that time, oldest first. `unknownTime` (0) stands for a time that the events do not reveal. `present` is the service now.
+
 /** Reports whether an event changed the service in a way that replaces its tasks: its image, or any field but the mode and labels. */
 const changesTasks = ({ previousImage, changed = [] }: Step): boolean =>
   previousImage !== undefined || changed.some((name) => name !== 'Mode' && name !== 'Labels');
@@ -44,7 +47,8 @@ export function serviceAt(
     },
     changedAt: isSameSpec ? present.changedAt : before.findLast(changesSpec)?.at,
     spec: specAt(known, history, tasks, at),
-    // The problem rules read a rollback without a previous spec as an automatic one, so a placeholder is set in all other cases.
+    // The rules that detect problems treat a rollback without `previousSpec` as automatic. So the field is left out only for an automatic
+    // rollback, and otherwise holds a placeholder.
     previousSpec: isRequested(update, before) ? known.spec : undefined,
     updateStatus: update,
     moving: undefined,
@@ -71,7 +75,7 @@ function specAt(
   tasks: Iterable<Task>,
   at: number,
 ): ServiceSpec {
-  // The first later event has the image and replica count from before it if it changed them, and otherwise the unchanged values.
+  // Take the image and replica count from the first later event: its `previous…` fields if it changed them, and otherwise its own values.
   const [{ image = '', previousImage: Image = image, previousReplicas, mode }] = after as [Step];
   const Mode =
     previousReplicas === undefined ? mode : { Replicated: { Replicas: previousReplicas } };
@@ -92,7 +96,8 @@ function specAt(
 }
 
 /**
- * Returns the update status at that time. Without an earlier event, the next one supplies it, unless that update began or ended in between.
+ * Returns the update status at that time, from the last earlier event. Earlier events are read only for `lookBackMs.service`. If there is
+ * no earlier event, the next event's status is used, but only if that update last began or completed before the period that was read.
  */
 function updateAt({ before, after }: History, at: number): UpdateStatus | undefined {
   if (before.length > 0) return before.at(-1)?.update;

@@ -19,7 +19,7 @@ import { reconfiguredAt, serviceAt } from './service.ts';
 import { successions } from './slots.ts';
 import { taskAt } from './task.ts';
 
-/** The problems that follow from what events record. */
+/** The kinds of problem that can be reconstructed from events. */
 const reconstructed: ReadonlySet<ProblemKind> = new Set([
   'manager-unreachable',
   'node-down',
@@ -45,8 +45,8 @@ export async function stateAt(
   const view = await viewAt(present, histories, at, rest);
   const picture = new Picture(view);
   await picture.update(view, rest);
-  // Present problems that had already begun at that time supply the kinds that events cannot reconstruct. A flapping node
-  // (`node-resting`) is left out: its `since` is the start of its last outage, during which it was shown as down instead.
+  // Other kinds of problem are taken from the present, if they had already begun at that time. The problem of a flapping node
+  // (`node-resting`) is left out. Its `since` is the start of the node's last outage, during which the node was shown as down instead.
   const ongoingProblems = problems({ view: present }, now).filter(
     ({ kind, since = Number.POSITIVE_INFINITY }) => since <= at && kind !== 'node-resting',
   );
@@ -113,7 +113,7 @@ async function viewAt(
   return Store.load(present.index, { ...others, node, service, task, home });
 }
 
-/** Reports whether a service appears in a past state. Dispatched jobs do not, nor do removed jobs, which may have been dispatched. */
+/** Reports whether a service appears in a past state. Dispatched jobs are hidden. So are removed jobs, as they may have been dispatched. */
 const isShown = (service: Service, present: View): boolean =>
   !isJob(service) || (present.service(service.id) !== undefined && service.dispatch === undefined);
 

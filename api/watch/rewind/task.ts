@@ -12,6 +12,11 @@ import {
 import { type History, type Step, unknownTime } from './history.ts';
 import type { Succession } from './slots.ts';
 
+// Reconstructs a task as it was at a past time, `at`. A `Step` is one event of the task. Its `History` has the events `before` and `after`
+// that time, oldest first; `last` and `next` are the two events closest to it. `present` is the stored task, if it still exists.
+// `unknownTime` (0) stands for a time that the events do not reveal. A task is "wanted" while its desired state says that it should run.
+
+/** The task's context. `Succession` adds how the slot's earlier tasks exited (`exits`), and when the next was created (`replacedAt`). */
 interface Surroundings extends Partial<Succession> {
   /** The task's service at that time, and when that was last reconfigured, ms. */
   readonly service: Service;
@@ -82,7 +87,13 @@ export function taskAt(
 /** How long the leader may take to replace a task, ms. */
 const reactionMs = 2_000;
 
-/** Returns until when a task that had ended was still wanted: until its replacement, which waits for the task's own restart delay. */
+/**
+ * Returns the time at which an ended task's desired state became `shutdown`. `end` is the task's last event before the requested time.
+ * - A global service's task on a drained node: when the task ended.
+ * - A global service's task on a paused node, if it ended during its restart delay: when it was replaced, which may be never.
+ * - Otherwise when the task ended, or when its restart delay ended if it was still waiting. If the replacement was created no more than
+ * `reactionMs` after that, the time of the replacement is used instead.
+ */
 function wantedUntil(
   end: Step,
   createdAt: number,
@@ -99,8 +110,8 @@ function wantedUntil(
 }
 
 /**
- * Returns the task's desired state at the requested time. Events lack the previous value, so without an earlier event it is inferred from
- * the next.
+ * Returns the task's desired state at the requested time. Events do not record the previous desired state, so without an earlier event it
+ * is inferred from the next event.
  */
 function desiredAt(
   present: Task | undefined,
@@ -119,8 +130,8 @@ function desiredAt(
 }
 
 /**
- * Returns the task's error at the requested time. No event records why a task was pending, so an unknown reason is the service's ID, which
- * keeps different services from appearing to share one.
+ * Returns the task's error at the requested time. No event records why a task was pending. If that reason is unknown, the service's ID is
+ * used as a placeholder, so that different services do not appear to be pending for the same reason.
  */
 function errorAt(
   state: TaskState,
@@ -132,7 +143,10 @@ function errorAt(
   return known ?? (state === 'pending' ? service.id : undefined);
 }
 
-/** Returns the task's template: its service's version, or an outdated one if it has another image or predates the service's settings. */
+/**
+ * Returns the fields that a task copies from its service. They are marked as outdated if the task has another image than the service, or
+ * was created before the service was last reconfigured (`isOlder`).
+ */
 function templateAt(service: Service, Image: string, isOlder: boolean): Template {
   const template = templateFrom(service);
   const { ContainerSpec, ForceUpdate } = template.spec;
