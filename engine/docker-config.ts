@@ -25,6 +25,7 @@ import { tmpfsIn } from '../domain/spec/labels/tmpfs.ts';
  */
 
 const labelPrefix = 'com.docker.swarm';
+/** The labels by which Swarm marks a task's container. */
 export const swarmLabels = {
   task: `${labelPrefix}.task`,
   taskId: `${labelPrefix}.task.id`,
@@ -132,6 +133,7 @@ export function withParts(
   };
 }
 
+/** The complete body of `POST /containers/create`. */
 export type ContainerBody = ReturnType<typeof withParts>;
 
 /** Makes a sidecar's container use the network, hostname and DNS settings of its owner. */
@@ -233,6 +235,7 @@ export function withTag(image: string): string {
 
 /** Reports whether a reference is a digest or an image ID. It then always names the same content, so no registry has a newer one. */
 export const isPinned = (image: string): boolean => image.includes('@') || isImageId(image);
+/** Reports whether a reference is a full image ID, with or without `sha256:`. */
 export const isImageId = (image: string): boolean => /^(sha256:)?[0-9a-f]{64}$/.test(image);
 
 /** Returns the time between the stop signal and the kill, truncated to whole seconds as in Swarm. */
@@ -267,7 +270,7 @@ function portBindings(task: Task): Record<string, PortBinding[]> {
   return bindings;
 }
 
-/** Returns the task's first network if it is one that every engine has. Only the first network can be the network mode. */
+/** Returns the task's first network if it is `bridge`, `host` or `none`. Only the first network can be the network mode. */
 function networkMode(task: Task): string | undefined {
   const first = task.spec.Networks?.[0]?.Target;
   return first !== undefined && ['bridge', 'host', 'none'].includes(first) ? first : undefined;
@@ -327,6 +330,7 @@ function checkMount({ Type, Source = '', Target = '' }: Mount): void {
   }
 }
 
+/** Returns the container spec with templates such as `{{.Task.Slot}}` expanded. Without `node`, they are left as they are. */
 function expanded(task: Task, node: TemplateNode | undefined): ContainerSpec {
   const spec = task.spec.ContainerSpec;
   if (node === undefined || !hasTemplates(task)) return spec;

@@ -60,9 +60,11 @@ export interface StorageTask {
   readonly hooks: ControllerHooks;
   /** Fetches the task's secrets and configs. */
   readonly files: (scope: AbortSignal) => Promise<ContainerParts>;
+  /** Returns an ordinary container controller, for a container that the storage task runs itself. */
   readonly containerOf: (task: Task, hooks: ControllerHooks) => Controller;
 }
 
+/** The settings of the executor, through which a node's agent runs its tasks on the Docker Engine. */
 export interface DockerExecutorOptions extends Pick<Shared, 'isShuttingDown' | 'recordedExits'> {
   readonly socketPath: string;
   /** Ends the event stream and all connections. */
@@ -161,6 +163,7 @@ class DockerExecutor implements Executor {
     };
   }
 
+  /** Returns the controller for the task's kind: plugin, backup or verification, attachment of a standalone container, or container. */
   controller(task: Task, hooks: ControllerHooks = noHooks, traceparent?: string): Controller {
     const { docker } = this.#client;
     const { localNetworks } = this;

@@ -12,12 +12,13 @@ import { isImageId, isPinned } from './docker-config.ts';
 import { engineError, EngineReply } from './docker-errors.ts';
 import { withLoginAdvice } from './registry.ts';
 
+/** The settings of `Images`. */
 export interface ImageOptions {
   /** Pull only missing images (DOCKER_SERVICE_PREFER_OFFLINE_IMAGE of Docker's daemon). */
   readonly isOffline: boolean;
   /** Time for which a silent registry is not contacted about images that the engine has, ms. */
   readonly registryRetryMs: number;
-  /** Called before a pull; the result is called after its success. Neither rejects. */
+  /** Called before a pull. The function that it resolves with is called after the pull has succeeded. Neither call rejects. */
   readonly trackPull?: ((image: string) => Promise<() => Promise<void>>) | undefined;
   readonly report: Report;
   readonly clock: Clock;
@@ -76,9 +77,9 @@ export class Images {
   }
 
   /**
-   * Pulls a newer image behind a tag. A failure is not an error here: create reports a missing image. A silent registry delays
-   * the first caller that has the image by `pullResponseMs`, and no other one for `registryRetryMs`. Pinned references are never
-   * refreshed. Resolves with whether the image is the registry's.
+   * Pulls a tag in case the registry has a newer image. A failure is not an error here, because creating the container reports a missing
+   * image. If the engine has the image, a silent registry delays the first caller by `pullResponseMs`. Later callers skip that registry
+   * for `registryRetryMs`. Resolves with true if the pull succeeded, and for a digest or image ID, which is never refreshed.
    */
   async refresh(image: string, auth: string | undefined, scope: AbortSignal): Promise<boolean> {
     if (isPinned(image)) return true;
@@ -257,6 +258,7 @@ export class Images {
 
 const keyOf = (image: string, auth: string | undefined): string => `${image} ${auth ?? ''}`;
 
+/** Calls `Images.refresh` with each credential in turn. Resolves with true as soon as one call succeeds. */
 export async function refreshWithAny(
   images: Pick<Images, 'refresh'>,
   image: string,

@@ -54,6 +54,7 @@ export async function* wholeFrames(stream: AsyncIterable<Buffer>): AsyncGenerato
   }
 }
 
+/** Decodes the engine's multiplexed stream into chunks of stdout and stderr. */
 export async function* framesOf(stream: AsyncIterable<Buffer>): AsyncGenerator<LogChunk> {
   for await (const frames of wholeFrames(stream)) yield* chunksIn(frames) ?? [];
 }

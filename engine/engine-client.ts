@@ -8,8 +8,10 @@ import { readAtMost } from '../domain/common/read-at-most.ts';
 import { engineApiMinor } from '../domain/common/requirements.ts';
 import { engineError, EngineReply, replyError } from './docker-errors.ts';
 
+/** The Engine API version of natswarm's own calls. */
 export const apiVersion = `v1.${engineApiMinor}`;
 
+/** A raw HTTP request. Unlike in an `EngineCall`, `path` is sent as it is, so it must include any API version and query. */
 export interface EngineRequest {
   readonly method: string;
   readonly path: string;
@@ -77,8 +79,8 @@ export class EngineClient {
   }
 
   /**
-   * Begins a request. Unless it may reuse a connection, it has its own: it does not depend on when the engine closes idle
-   * ones, and can be hijacked. Half-open: the end of one direction leaves the other open.
+   * Begins a request. Without `reuse`, the request gets a new connection, which the engine cannot have closed as idle. Such a connection
+   * can be hijacked for a raw stream, and allows half-open use: the end of one direction leaves the other open.
    */
   open({ method, path, headers = {}, signal, reuse = false }: EngineRequest): ClientRequest {
     const connection = reuse
@@ -103,7 +105,7 @@ export class EngineClient {
       allowHalfOpen: true,
       highWaterMark: limits.streamBufferBytes,
     } as ConnectOptions);
-    // after the response, unless the connection was hijacked
+    // Node emits `free` after the response, unless the connection was hijacked.
     return socket.on('free', () => socket.destroy());
   }
 

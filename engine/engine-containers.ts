@@ -17,6 +17,7 @@ export const listContainers = (
 ): Promise<readonly ContainerInfo[]> =>
   engine.send({ path: '/containers/json', query, signal }) as Promise<readonly ContainerInfo[]>;
 
+/** Reports whether a listed container is in any state but created, exited or dead. Paused and restarting ones are active. */
 export const isActiveContainer = ({ State }: { readonly State: string }): boolean =>
   !['created', 'exited', 'dead'].includes(State);
 

@@ -73,6 +73,7 @@ async function containerOf(
   return (await get<readonly ApiContainer[]>(socketPath, path, signal))[0];
 }
 
+/** The network environment of a running container. */
 export interface Sandbox {
   /** The network namespace and `resolv.conf`, as files of this machine. */
   readonly namespace: string;

@@ -36,6 +36,7 @@ const untaggedMax = 32;
 export const keyOf = (image: InspectedImage): string =>
   createHash('sha256').update(fingerprint(image)).digest('hex');
 
+/** Returns the image's build time in ms since the epoch, or 0 if it is unknown. */
 export const createdAtOf = ({ Created = '' }: InspectedImage): number =>
   Math.max(0, Date.parse(Created) || 0);
 
@@ -149,7 +150,10 @@ export async function* formerImages(
   }
 }
 
-/** Tags a pulled image and removes its temporary reference. Unless `isForced`, a newer image keeps the name, and this one gets an alias. */
+/**
+ * Tags a pulled image as `wanted`, and removes its temporary reference `pulled`. If a newer image already has the name `wanted`, the
+ * pulled image gets an alias tag instead, unless `isForced`. `replacedId` in the result is the image that had the given tag before.
+ */
 export async function renameImage(
   engine: Engine,
   pulled: string,

@@ -128,6 +128,7 @@ export class PluginController implements Controller {
       : { kind: 'created', container: run.container };
   }
 
+  /** Installs or upgrades the plugin, and applies its settings while it is disabled. Rejects if someone else has installed it. */
   prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
     return this.#plugins.inOrder(this.#name, scope, async () => {
       const { id: taskId, nodeId, serviceId } = this.#task;
@@ -155,7 +156,7 @@ export class PluginController implements Controller {
         await (plugin.Enabled
           ? this.#post('disable', {}, scope)
           : this.#post('enable', { timeout: String(enableTimeoutSeconds) }, scope));
-      // by position, because an entry without a name may be a secret
+      // The warning names each ignored entry. An entry without `NAME=` may be a secret, so only its position is shown.
       const ignored = (this.#spec.env ?? []).flatMap((entry, i) =>
         isSettable(plugin, entry) ? [] : (/^([^=]+)=/.exec(entry)?.[1] ?? `entry ${i + 1}`),
       );

@@ -27,7 +27,10 @@ const taskContainerOf = ({ Id, Names, Labels, Mounts }: ContainerInfo): TaskCont
 export class Predecessors implements PredecessorControl {
   readonly #engine: Pick<EngineClient, 'send' | 'docker'>;
   readonly #report: Report | undefined;
-  /** The services that have containers of other node IDs here. No more can appear, so the tasks of other services cost no request. */
+  /**
+   * The names of the services that have containers here from other node IDs than `nodeId`. No more such containers can appear, so
+   * `clearFor` skips the engine request for all other services.
+   */
   #known: { readonly nodeId: string; readonly services: ReadonlySet<string> } | undefined;
 
   constructor(engine: Pick<EngineClient, 'send' | 'docker'>, report?: Report) {
@@ -53,7 +56,7 @@ export class Predecessors implements PredecessorControl {
     if (obstacle !== undefined) throw new EngineError(obstacle, false);
   }
 
-  /** Lists the running containers of all node IDs but this one. */
+  /** Lists the running containers of all node IDs but this one, and updates `#known`. */
   async #running(nodeId: string, scope: AbortSignal): Promise<readonly TaskContainer[]> {
     const filters = { label: [swarmLabels.nodeId] };
     const listed = (await listContainers(this.#engine, { all: true, filters }, scope)).filter(

@@ -36,6 +36,7 @@ import { dataIdOf, isEmptyDir, readNote } from './volume-notes.ts';
  * encode their paths. A data ID is a random ID in a volume's note `id` (volume-notes.ts), which a recreated volume does not have.
  */
 
+/** The result of `checkTaskVolumes`. */
 export interface CheckedVolumes {
   readonly warnings: readonly string[];
   /**
@@ -74,13 +75,16 @@ async function lostDirectory(docker: Docker, name: string): Promise<EngineVolume
   return isLost ? directory : undefined;
 }
 
-/** Reports whether a tracked directory was removed, or replaced by an empty one, since a task last started on it. */
+/** Reports whether a tracked directory was removed, or replaced by an empty one, since a task last started on it. Records this start. */
 const wasEmptiedSinceStart = (docker: Docker, name: string): Promise<boolean> =>
   directoryAt({ docker }, name)
     .then(isReplacedSinceStart)
     .catch(() => false);
 
-/** Reports whether the task has a writable mount in a tracked directory that was replaced by another one since the last deploy. */
+/**
+ * Reports whether the task has a writable mount in a tracked directory that was replaced by another one since the last deploy. For a
+ * writable mount, it also records the task's spec version as the directory's last deploy.
+ */
 async function writesToReplacement(
   docker: Docker,
   name: string,
@@ -99,7 +103,12 @@ async function writesToReplacement(
     .catch(() => false);
 }
 
-/** Checks the task's volumes and resolves with warnings. Rejects if data that the task requires is missing or outdated. */
+/**
+ * Checks the task's volumes, and updates their notes. For each volume or tracked directory:
+ * - If its data is outdated, or is required and missing, the check rejects.
+ * - If its data is gone but not required, the task starts empty, with a warning.
+ * - If the task writes to a directory that was replaced since the last deploy, it starts with a warning.
+ */
 export async function checkTaskVolumes(
   docker: Docker,
   task: Task,

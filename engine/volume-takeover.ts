@@ -25,6 +25,7 @@ type DriverConfig = NonNullable<Mount['VolumeOptions']>['DriverConfig'];
 const isLocalWithoutOptions = ({ Name, Options }: DriverConfig = {}): boolean =>
   (Name || 'local') === 'local' && Object.keys(Options ?? {}).length === 0;
 
+/** Normalizes a path in a container to an absolute one without a trailing slash, so that mount targets can be compared. */
 export const cleanTarget = (path = ''): string => posix.resolve('/', path);
 
 /** Returns the names of the anonymous volumes of the slot's previous container, by path. */
@@ -106,7 +107,10 @@ export async function handOver(
 
 /**
  * Moves the data of the anonymous volume `from` into the volume that `mount` names, unless that has data. Resolves with the
- * mount to use. The move is a single rename, so it is atomic and repeatable, and a container that still runs keeps its files.
+ * mount to use. The move is a single rename, so it is atomic and repeatable, and a container that still runs keeps its files. The result:
+ * - a mount of the old volume `from`, if that has another driver than `local`, the daemon cannot see its files, or the rename fails;
+ * - `mount` without any move, if either volume has driver options;
+ * - otherwise `mount`, whose volume now has the moved data or already had data.
  */
 export async function takeOver(docker: Docker, from: string, mount: Mount): Promise<Mount> {
   const { Labels, DriverConfig } = mount.VolumeOptions ?? {};

@@ -25,6 +25,7 @@ export interface ProcessOptions
   readonly giveUpOn?: RegExp | undefined;
 }
 
+/** How a process ended. */
 export interface Exit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -42,6 +43,7 @@ export type Child = ChildProcessWithoutNullStreams & {
   readonly ended: Promise<Exit>;
 };
 
+/** The most standard output that `outcomeOf` collects, in characters. */
 export const outputMax = 64 * 2 ** 20;
 
 /** Appends `piece` to `tail`, and keeps about the last `max` characters. A truncated text begins with "…". */

@@ -118,9 +118,9 @@ export class Lasting {
 
 /** Events about attempts that are repeated. */
 export interface Series {
-  /** Events of failed attempts, with the field that names the object; '' where it is always the same one. */
+  /** Maps the event of a failed attempt to the name of the field that identifies its object, or to '' if there is only one object. */
   readonly tries: Readonly<Record<string, string>>;
-  /** Events of success, with the attempts that they end. They pass only if one of these had been reported. */
+  /** Maps an event of success to the failure event whose series it ends. The success is logged only if such a failure was logged. */
   readonly successes: Readonly<Record<string, string>>;
 }
 

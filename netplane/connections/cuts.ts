@@ -4,7 +4,7 @@ import type { Machine } from '../ports.ts';
 import type { Problems } from '../problems.ts';
 import { conntrackEntries } from './conntrack.ts';
 
-/** Addresses of tasks that have ended, and of those that are stopping. */
+/** Addresses of tasks that have ended (`dead`), and of tasks that are stopping (`leaving`). */
 export interface EndedAddresses {
   readonly dead: Set<string>;
   readonly leaving: Set<string>;
@@ -52,6 +52,7 @@ export class Cuts {
     this.#rounds = new Rounds(() => this.#cut());
   }
 
+  /** Remembers addresses whose connections the next `cutAfter` deletes. */
   note(ends: Record<keyof EndedAddresses, Iterable<string>>): void {
     addTo(this.#noted, ends);
   }

@@ -93,9 +93,11 @@ export const nameSource = (
 ): NameSource => ({
   resolve: (client, name) => names.resolve(client, name),
   reverse: (client, address) => names.reverse(client, address),
+  // Returns where to forward a container's queries for external names. `leftToEngine` in the result says for which names the container
+  // should rely on the engine's resolver instead: `all-names`, or only the `unknown-names` that the forwarded query did not find.
   upstreams: (client) => {
     const taskId = names.taskAt(client) ?? '';
-    // This is '' for a standalone container with its own servers, whose file is in `standaloneDir`.
+    // The text of the container's `resolv.conf` in `dir`. It is '' for a standalone container whose file is in `standaloneDir`.
     const inRunDir = textOf(join(dir, taskId));
     const ofTask = inRunDir || textOf(join(standaloneDir, taskId));
     const machine = settingsIn(textOf(ofMachine));
@@ -127,8 +129,8 @@ export const nameSource = (
 });
 
 /**
- * Returns the servers that this machine can reach. On the client's overlay networks it reaches only local containers,
- * via their gateway.
+ * Returns the servers that this machine can reach. On the client's overlay networks, the machine reaches only local containers.
+ * `sources` maps each such server to the source address for queries to it, which is the gateway of its network.
  */
 function routesTo(
   names: ClusterNames,

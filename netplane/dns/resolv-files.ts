@@ -42,7 +42,10 @@ export const recordOf = (path: string): string =>
 const copyBytesMax = 65_536;
 const trimPauseMs = 100;
 
-/** Each container's `resolv.conf`: a record for the name server, and a copy that the container may edit. */
+/**
+ * Keeps each container's `resolv.conf` in two files. The "record" is read by the daemon's DNS server, to learn the container's upstream
+ * servers. The "copy" is mounted into the container, which may edit it.
+ */
 export class ResolvFiles {
   readonly #dir: string;
   readonly #standaloneDir: string;

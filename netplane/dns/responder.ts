@@ -153,6 +153,13 @@ export class DnsResponder {
     background(this.#respond(query), report, 'name_not_answered');
   }
 
+  /**
+   * Answers a query for a cluster name directly, and forwards any other. For a forwarded query, the first of these is sent:
+   * - the upstream response, if it knows the name;
+   * - the cluster's own response (`verdict.otherwise`), if the name exists in the cluster too;
+   * - the negative upstream response, unless the engine's resolver should try the name;
+   * - SERVFAIL.
+   */
   async #respond({ client, message, transport, reply }: IncomingQuery): Promise<void> {
     const { names, random } = this.#options;
     const verdict = resolveQuery(names, client, message, transport, random);

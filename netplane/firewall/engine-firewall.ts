@@ -68,7 +68,10 @@ export class EngineFirewall {
     return { open, published: portsIn(nat.join('\n'), published), ...ofIpv6 };
   }
 
-  /** Moves natswarm's jump at once, because traffic may be dropped until then. The next check repeats a failed move, and reports it. */
+  /**
+   * Moves natswarm's jump in the FORWARD chain behind the engine's jump to DOCKER-USER. It does not wait for a check, because traffic may
+   * be dropped until then. If the move fails, the next check repeats it and reports the error.
+   */
   followUserJump(): void {
     this.#moves.next().catch(() => undefined);
   }

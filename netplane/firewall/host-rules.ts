@@ -5,6 +5,7 @@ import { probePort, sealedPort } from '../../domain/orchestration/network/swarm-
 import type { DeviceNames } from '../links/names.ts';
 import { routingMarks } from '../links/routing.ts';
 
+/** The devices that the rules match: `bridges` is a wildcard for natswarm's bridges, and `tunnel` names the WireGuard device. */
 export interface Devices extends Pick<DeviceNames, 'bridges' | 'tunnel'> {
   /** Whether DNS queries are redirected to sockets that systemd keeps open while the daemon restarts. */
   readonly hasHeldDns?: boolean;

@@ -19,6 +19,7 @@ import { lostVolumes } from './restore-plan.ts';
 import { secretIdOf } from './state-runs.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 
+/** What a swarm restore supplies besides the backed-up state: its own record (`restore`), and the images that the backup holds. */
 export interface Restored {
   readonly restore: SwarmRestore;
   readonly images: readonly SavedImage[];
@@ -28,8 +29,9 @@ export interface Restored {
 }
 
 /**
- * Returns the state with which a swarm restarts after the loss of all its nodes. It lists none of them, so it never contacts one. Each
- * volume waits for its data, and each service for new tasks. Work that was complete is not repeated.
+ * Returns the state with which a swarm restarts after the loss of all its nodes. `view` is the state from the backup. The result lists
+ * no nodes, so the new swarm never contacts a lost node. Each volume waits for its data, and each service waits for new tasks. Work that
+ * was complete is not repeated.
  */
 export function restoredState(view: View, restored: Restored): Objects {
   const { restore, settings } = restored;
@@ -89,15 +91,16 @@ function retainedTasks(view: View, service: Service): readonly Task[] {
   const slots = Map.groupBy([...view.tasksOfService(service.id)], ({ slot }) => slot);
   return [...slots.values()].flatMap((tasks) => {
     const ended = tasks.filter(({ status }) => isTerminal(status.state));
-    // a slot with a failed task and without its pending successor would count as failed for good
+    // A slot that still had a task to run retains nothing. With only its failed tasks left, the slot would count as failed for good.
     if (tasks.some((task) => isWanted(task.desired) && !ended.includes(task))) return [];
     if (isJob(service)) return ended;
-    // its restart policy decides whether it runs again
+    // A service's last task is retained if it completed, so that the restart policy decides whether the replica runs again.
     const last = ended.toSorted((a, b) => a.meta.createdAt - b.meta.createdAt).at(-1);
     return last?.status.state === 'complete' ? [last] : [];
   });
 }
 
+/** Returns the service without its pending schedule and move. Interrupted runs of jobs are discarded or marked as lost. */
 function restoredService(view: View, service: Service, { restore, now }: Restored): Service {
   const { spec } = service;
   // the engine would send a drill's logs to the real collector
@@ -117,7 +120,8 @@ function restoredService(view: View, service: Service, { restore, now }: Restore
 
 /**
  * Returns the fields that mark an unfinished job as lost. The job may have finished after the backup, so it is not repeated. Its retention
- * period restarts, because its caller was away too.
+ * period restarts at `at`, because the client that awaits the outcome was cut off too. Only one-off jobs (which have a `jobDigest`) and
+ * unscheduled jobs that still await an outcome are affected. A job that had already ended keeps its outcome.
  */
 function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   const awaitsOutcome =
@@ -127,7 +131,7 @@ function interruptedJob(job: Service, at: number): Pick<Service, 'jobEnd'> {
   return { jobEnd: { run: jobRunOf(job), outcome: 'lost', cause, ...jobEndOf(job), at } };
 }
 
-/** Returns the volume's record with all its homes marked as lost, so that its tasks wait for a restore. */
+/** Returns the volume's record with all its homes (the copies that tasks use) marked as lost, so that its tasks wait for a restore. */
 function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): VolumeHome {
   const { snapshot } = volumes.find(({ name }) => name === home.id) ?? {};
   const { verification } = home;
@@ -146,6 +150,7 @@ function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): Volu
   });
 }
 
+/** Returns the cluster's recovery record without pending requests. The restored backup counts as the latest one of state and images. */
 function restoredRecovery(
   view: View,
   recovery: Recovery,

@@ -30,7 +30,10 @@ import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 import { verifyPlanOf } from './verify-plan.ts';
 import { excluded } from './volume-labels.ts';
 
-/** Data that recovery does not back up, with the reason. */
+/**
+ * Data that recovery does not back up, with the reason. Recovery backs up only "tracked" data, whose node natswarm records: local
+ * volumes, and the bind-mounted directories that a service lists in its label `directoriesLabel`.
+ */
 export interface Gap {
   readonly name: string;
   readonly reason: string;
@@ -41,6 +44,7 @@ export interface Gap {
   readonly formerNames?: readonly string[];
 }
 
+/** Returns the name under which a mount's gap is shown, such as `/srv/data (shop_db)`. */
 export const gapName = ({ spec }: Service, { Source, Target }: Mount): string =>
   `${Source || Target} (${spec.Name})`;
 
@@ -53,7 +57,10 @@ export const isOnNetwork = (view: View, { Type, Source = '', VolumeOptions }: Mo
   );
 };
 
-/** Returns why no tracked volume holds the mount's data, or undefined if one does or the mount has no data. */
+/**
+ * Returns why the mount's data is not in a tracked volume. Returns undefined if the data is in a tracked volume, or if the mount has no
+ * data. A bind mount with data always gets a reason here, even if its directory is tracked; `gapOf` checks that.
+ */
 export function reasonFor(view: View, service: Service, mount: Mount): string | undefined {
   const { Type, Source = '', ReadOnly, VolumeOptions } = mount;
   const { Name: driver, Options } = VolumeOptions?.DriverConfig ?? {};
@@ -80,7 +87,15 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
     : 'its name changes with the task or node';
 }
 
-/** Returns the gap for a mount whose data is not backed up, with a remedy if there is one. Returns undefined for any other mount. */
+/**
+ * Returns the gap for a mount whose data is not backed up, or undefined for any other mount. The first matching case applies:
+ * - A label excludes the mount from backups: an accepted gap.
+ * - It is not a bind mount: a gap without a remedy.
+ * - It mounts a system path: a gap, which is accepted if the mount is read-only.
+ * - The service's volume policy is `any`, which turns tracking off: a gap without a remedy.
+ * - The service lists the directory as tracked: no gap.
+ * - Otherwise: a gap whose remedy explains how to have the directory tracked.
+ */
 function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   const { Type, Source = '', ReadOnly } = mount;
   const { Labels } = service.spec;

@@ -22,6 +22,7 @@ import type { VolumeLabels } from './volume-settings.ts';
  * (level `check`). It is requested, gets a job, and ends with a result. From the request on, backups remove no snapshots.
  */
 
+/** Returns the change that merges `fields` into the verification state of a volume's record (`home`). */
 export const withVerification = (home: VolumeHome, fields: VolumeHome['verification']): Change =>
   putHome({ ...home, verification: compact({ ...home.verification, ...fields }) });
 
@@ -32,7 +33,7 @@ const jobRemoval = (view: View, { verification }: VolumeHome): readonly Change[]
 
 /**
  * Returns the changes that end a verification: they remove its job and record its result.
- * @param result without one, it is cancelled
+ * @param result undefined if the verification is cancelled, which keeps the previous result
  */
 export function verificationEnded(
   view: View,
@@ -135,6 +136,7 @@ export function nextVerification(
   return due.sort((a, b) => a.at - b.at)[0];
 }
 
+/** Reports whether the node is ready, and is neither drained nor paused. */
 export const canRunVerification = (node: Node | undefined): boolean =>
   conditionOf(node) === undefined && node?.status.state === 'ready';
 

@@ -25,7 +25,9 @@ const otherNodesMax = 2;
 
 /**
  * Returns the nodes to try, in order. The volume's home (the node with its data) comes last, unless a check bind-mounts files that only the
- * home is sure to have.
+ * home is sure to have. A "check" is the user's command that runs on the restored files, in a container of the volume's service.
+ * @param labels gives each volume's backup settings and its `use`: the service and replica (`slot`) that mount it
+ * @param spaces the disk space of each candidate node, by node ID; other nodes are never chosen
  */
 export function verifiersOf(
   view: View,

@@ -24,6 +24,7 @@ import type { VolumeLabels } from './volume-settings.ts';
 
 /** Builds the job that verifies a backup: it restores snapshots into scratch volumes on one node, and may run a check command on them. */
 
+/** A snapshot in the repository. `history` is the ID of the data that it was taken from, and `run` identifies its backup run. */
 interface ListedSnapshot {
   readonly id: string;
   readonly method: string;
@@ -32,6 +33,7 @@ interface ListedSnapshot {
   readonly bytes?: number;
 }
 
+/** The node that will run a verification, and the snapshots that it will restore. */
 export interface ChosenSnapshots {
   readonly nodeId: string;
   /** The snapshot of each volume. The volume being verified comes first. */
@@ -65,7 +67,11 @@ export function volumesToVerify(
   return [...new Set([home.id, ...partners])];
 }
 
-/** Returns the snapshots that a restore would use. Throws if the first volume has none. */
+/**
+ * Returns the snapshots that a restore would use: the latest ones that belong together. Snapshots of a volume's present data are
+ * preferred to those of earlier data under the same name. Throws if the first volume has no snapshot.
+ * @param lists the snapshots of each of `volumes`, in the same order
+ */
 export function snapshotsToVerify(
   view: View,
   volumes: readonly string[],

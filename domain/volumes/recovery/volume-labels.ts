@@ -13,8 +13,10 @@ import { never, type NextRun, requireShortPattern } from '../../spec/labels/sche
 import type { View } from '../../store/view.ts';
 
 type Setting = keyof typeof volumeBackupLabels;
+/** The values of a volume's valid backup labels, by setting. */
 export type VolumeSettings = { readonly [Name in Setting]?: string };
 
+/** The backup method that excludes a volume from backups. */
 export const excluded = 'none';
 const methods: readonly string[] = [...backupMethods, excluded];
 

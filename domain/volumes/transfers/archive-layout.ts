@@ -3,6 +3,7 @@
  * and `tar c /data` prefixes every name, so the archive's root is found by comparing both.
  */
 
+/** A file in the archive or in the volume. */
 export interface FileEntry {
   readonly path: string;
   readonly size: number;
@@ -14,7 +15,7 @@ export interface FileEntry {
 export interface ArchiveRoot {
   readonly from: string;
   readonly into: string;
-  /** The volume's directory that has all of the archive's files. The archive may lack the owners of those above it. */
+  /** The volume's directory that has all of the archive's files. The archive may not record who owns the directories above it. */
   readonly top: string;
 }
 
@@ -32,8 +33,10 @@ const partsOf = (path: string): readonly string[] =>
 export class ArchiveMatcher {
   /** The directory that contains all entries. */
   #common: readonly string[] | undefined;
+  /** The archive files that are compared, by base name. `#count` is their number. */
   readonly #samples = new Map<string, FileEntry[]>();
   #count = 0;
+  /** The candidate directories of the volume. `files` counts their matching samples; `score` adds a point per equal size and time. */
   readonly #votes = new Map<string, { top: string; files: number; score: number }>();
   #hasVolumeFiles = false;
 
@@ -72,7 +75,7 @@ export class ArchiveMatcher {
     }
   }
 
-  /** Returns the archive's root, or a message that explains why none was found. */
+  /** Returns the archive's root: the best-scoring candidate with at least half of the samples. No candidate, or a tie, is an error. */
   result(): ArchiveMatch {
     if (this.#count === 0)
       return this.#hasVolumeFiles

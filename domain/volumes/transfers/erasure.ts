@@ -56,7 +56,10 @@ export const dueErasures = (view: View, home: Home): readonly VolumeCopy[] =>
         (copy) => copy.isPruned && isNodeUp(view, copy.nodeId) && !awaitsSource(view, home, copy),
       );
 
-/** Returns the copies whose nodes must report before this one is erased. */
+/**
+ * Returns the "witnesses": the copies whose nodes must report before `copy` is erased. They are the homes and, until its erasure is
+ * logged, `copy` itself. No report is needed if the user has given up the volume, or if the state already forbids the erasure.
+ */
 export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly VolumeCopy[] {
   if (copy.proof === 'none' || homeAbsence(view, home) !== undefined) return [];
   return [...homesOf(home), ...(copy.erasingAt === undefined ? [copy] : [])];
@@ -64,7 +67,12 @@ export function witnessesOf(view: View, home: Home, copy: VolumeCopy): readonly 
 
 /**
  * Decides on an erasure from the reports on `witnessesOf`. The result is the copy if its node may erase it now. An earlier `erasingAt` is
- * not enough for that, because the home may have been lost since it was set.
+ * not enough for that, because the home may have been lost since it was set. The cases, in order:
+ * - The volume's record has changed since the reports were requested: nothing is decided or recorded.
+ * - The copy is no longer pruned, or waits for the source of a failed move: only the reports are recorded.
+ * - The state or the reports forbid the erasure: it is withdrawn, with the reason.
+ * - A witness has not reported: the decision is postponed.
+ * - Otherwise the erasure is permitted, and `erasingAt` is set unless the copy already has it.
  * @param queried the volume's record at the time when the reports were requested
  */
 export function judgeErasure(
@@ -128,7 +136,12 @@ export const refusals = {
   modified: 'its files have changed since the move',
 } as const;
 
-/** Records the result of a node's erasure: the copy is forgotten, or retained with the node's refusal. */
+/**
+ * Records the result of a node's erasure. Without a refusal, the copy is forgotten. With one, the erasure is withdrawn:
+ * - A partly erased copy keeps `erasingAt`, so that it cannot be adopted as the home.
+ * - A copy whose files have changed since the move is recorded as separate data.
+ * - After any other refusal, the copy is intact and only loses `erasingAt`.
+ */
 export function copyErased(
   view: View,
   name: string,

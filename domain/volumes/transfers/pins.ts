@@ -79,7 +79,10 @@ export const pinsRenamed = (
 const pinsTo = (constraint: string, nodeId: string): boolean =>
   parseConstraints([constraint]).some((one) => constraintText(one) === `node.id==${nodeId}`);
 
-/** Returns the changes that store a repinned service. A job dispatched from a template has `dispatch`; a one-off job has `jobDigest`. */
+/**
+ * Returns the changes that store the repinned service `next`. A job dispatched from a template (`dispatch`) is repinned within its
+ * present run. A one-off job (`jobDigest`) is left unchanged. Any other service gets a normal spec update.
+ */
 function changesTo(view: View, service: Service, next: Service, now: number): readonly Change[] {
   if (next === service) return [];
   if (service.dispatch) return repinnedJob(view, service, next.spec);

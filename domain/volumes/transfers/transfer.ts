@@ -58,6 +58,7 @@ export interface StepReport {
   readonly warning?: string;
 }
 
+/** Returns the records of all volumes in the transfer with this ID. One transfer may carry several volumes. */
 export const volumesOfTransfer = (view: View, id: string): readonly Transferred[] =>
   [...view.where('home', 'transfer', id)] as Transferred[];
 
@@ -74,7 +75,7 @@ const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =
 
 /**
  * Reports whether the transfer can no longer be cancelled, because the target is exchanging the old files for the new ones. Until it
- * reports the result, neither may be used.
+ * reports the result, tasks may use neither the old files nor the new ones. `to` is the ID of the target node.
  */
 export function isIrreversible(view: View, { source, step, to }: VolumeTransfer): boolean {
   // the source of a move has the same data, so its tasks need not wait for a lost target
@@ -116,6 +117,7 @@ export function memberObstacle(
   );
 }
 
+/** Returns the tasks that use the copies which the transfer supersedes. */
 const usersOf = (view: View, home: Transferred): readonly Task[] =>
   formerCopies(home).flatMap(({ nodeId }) => tasksUsing(view, home.id, nodeId));
 
@@ -164,7 +166,7 @@ function postponeStop(
   );
 }
 
-/** Ends a transfer without a change of the home. */
+/** Ends a transfer as failed, and records the error for each of its volumes. The volumes keep their present homes. */
 export const transferFailed = (view: View, id: string, error: string): readonly Change[] =>
   volumesOfTransfer(view, id).map((home) => {
     const { transfer } = home;
@@ -178,7 +180,14 @@ export const transferFailed = (view: View, id: string, error: string): readonly 
     });
   });
 
-/** Returns the next changes of a transfer, for one transaction. Its volumes advance together. */
+/**
+ * Returns the next changes of a transfer, for one transaction. Its volumes advance together:
+ * - An obstacle for any volume fails the whole transfer.
+ * - The step `stop` waits until a move may stop the tasks. It then evicts them, and waits until they have ended.
+ * - Any other step waits until it is reported as done for every volume. Meanwhile only the progress is recorded.
+ * - Then every volume goes on to the next step. After the last step, services that are pinned to a directory follow it to the new node.
+ * @param reports the nodes' reports on the current step, by volume name
+ */
 export function advanceTransfer(
   view: View,
   { id, step, source, to }: VolumeTransfer,
@@ -276,7 +285,7 @@ function afterStep(
   if (step === 'inspect' && source)
     return withObservation(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
   if (step === 'copy') return firstPassDone(after, transfer);
-  // The source gets its mark in the next step, so the record must know of the move first.
+  // In the next step the source's disk gets a mark that says its data has moved away, so the record must know of the move first.
   if (next === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
   // A transfer that an earlier version began has no spare, so the target's own volume receives the data. If that was empty and is no
   // home, it is recorded as a `partial` copy.
