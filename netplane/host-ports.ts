@@ -12,13 +12,14 @@ import type { Listener, Machine } from './ports.ts';
 import type { PlaneParts } from './presence.ts';
 import type { Table, TableStore } from './tables/tables.ts';
 
-/** The ports that this node publishes. They outlive a reboot, after which other programs listen first. */
+/** Stores the ports that this node publishes. The list outlives a reboot, after which other programs start listening before natswarm. */
 export interface PublishedPorts {
   /** Returns the stored ports, or undefined if an earlier version ran here, which published all ports. */
   read(): readonly MeshPort[] | undefined;
   write(ports: readonly MeshPort[]): void;
 }
 
+/** What `HostPorts` needs. In a `MeshPort`, `key` is the protocol and port, such as `tcp/80`, and `bind` says where it is published. */
 export interface HostPortsOptions extends Pick<PlaneParts, 'presences' | 'problems'> {
   readonly machine: Pick<Machine, 'listeners' | 'uplink'>;
   readonly tables: Pick<TableStore, 'all'>;
@@ -58,7 +59,7 @@ export class HostPorts {
     return newlyExposedPorts(guarded, this.#published ?? guarded).map(({ key }) => key);
   }
 
-  /** Opens the ports that have no listener. Never rejects. */
+  /** Looks for host programs on the ports that are not published yet, and stores all other ports as published. Never rejects. */
   async review(): Promise<void> {
     const { problems, published } = this.#options;
     if (this.#ingress === undefined) return;
@@ -111,7 +112,10 @@ export class HostPorts {
     return [...held.values()];
   }
 
-  /** Reports whether a port published at `bind` would take the connections to `address`. Those to gateways and to ::1 are exempt. */
+  /**
+   * Reports whether a port published at `bind` would take the connections of a program that listens at `address`. Connections to
+   * natswarm's DNS addresses, such as the networks' gateways, and to ::1 are never taken.
+   */
   #wouldTake(bind: string, address: string): boolean {
     const { machine, presences } = this.#options;
     if (address === heldDns.address) return false;

@@ -6,7 +6,10 @@ import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { type Child, type Outcome, outputMax, runProcess, startProcess } from '../lib/process.ts';
 
-/** Each request is a line each for PATH, the input, the number of words, and every word. Both outputs end with the mark and the exit code. */
+/**
+ * The launcher's shell script. A request consists of lines: PATH, the program's input, the number of words in the command, and then one
+ * line per word. After the program exits, the script prints the end mark and the exit code to both stdout and stderr.
+ */
 const script = `IFS=; read -r mark
 while read -r PATH && read -r input && read -r count; do
   set --
@@ -18,6 +21,7 @@ done`;
 
 /** A shell reads its input byte by byte, so a longer request is slower than a fork. */
 const requestLengthMax = 4_096;
+/** The maximum number of launchers. While all of them are busy, further programs are started directly. */
 export const launchersMax = 4;
 /** A shell's exit codes for a program that it could not start. */
 const notStarted = [126, 127];
@@ -30,7 +34,7 @@ class Launcher {
 
   constructor() {
     const { stdin, stdout, stderr } = this.#child;
-    // It ends with its input, so it neither keeps this process alive nor outlives it.
+    // The shell must not keep this process alive. It cannot outlive this process either, because it exits when its stdin closes.
     for (const handle of [this.#child, stdin, stdout, stderr]) (handle as Socket).unref();
     stdout.setEncoding('utf8');
     stdin.write(`${this.#mark}\n`);
@@ -90,6 +94,7 @@ class Launcher {
 
 let launchers: Launcher[] = [];
 
+/** Returns a launcher that is not busy, and starts a new one if the limit allows. Returns undefined if all are busy. */
 function idleLauncher(): Launcher | undefined {
   launchers = launchers.filter(({ isAlive }) => isAlive);
   if (launchers.length < launchersMax && launchers.every(({ isBusy }) => isBusy))

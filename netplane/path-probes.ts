@@ -27,7 +27,7 @@ const roundMs = shortenedInTests(10_000);
 /** The local address and the VXLAN port of a probe socket. There is one for unencrypted networks (`plain`), and one in the tunnel. */
 type Place = Pick<EchoOptions, 'local' | 'port'>;
 
-/** Returns the paths to the other nodes of a network. Nodes that are down or cannot encrypt have problems of their own. */
+/** Returns the paths to a network's other nodes. Nodes that are down or lack a needed WireGuard key are separate problems, and omitted. */
 function pathsIn(table: Table, self: string): readonly DataPath[] {
   const isEncrypted = table.network?.isEncrypted === true;
   const isAble = (node?: NodeRow): boolean =>
@@ -64,6 +64,10 @@ export class PathProbes {
     await this.#round([]);
   }
 
+  /**
+   * Probes the paths that are due, and records the outcomes. An unanswered probe counts as a miss only if this node can reach itself.
+   * A silent peer in the tunnel also has its WireGuard endpoint reset. With no tables, the round only closes the sockets.
+   */
   async #round(tables: readonly Table[]): Promise<void> {
     const { self, encryption, problems } = this.#options;
     const paths = tables.flatMap((table) => pathsIn(table, self));
@@ -106,7 +110,7 @@ export class PathProbes {
     };
   }
 
-  /** Opens, moves or closes a socket. Never rejects: a node without one reports no peer. */
+  /** Opens, moves or closes a probe socket, so that it is at `place`. Never rejects: without a socket, no peer is reported as silent. */
   async #echoAt(kind: 'plain' | 'tunnel', place: Place | undefined): Promise<Echo | undefined> {
     const { machine, problems } = this.#options;
     const present = this.#echoes.get(kind);

@@ -15,6 +15,7 @@ export interface DnsListener {
   close(address: string): Promise<void>;
 }
 
+/** A network interface of this machine. A "port" is an interface that is attached to a bridge. */
 export interface NetworkDevice {
   readonly name: string;
   /** Changes if the device is created again. */
@@ -39,8 +40,8 @@ export interface NetworkDevice {
 }
 
 /**
- * A rule in the engine's firewall: containers of a bridge may reach the name server, published ports may lead to them, or packets
- * of the network's other subnets.
+ * An accept rule in the engine's firewall, written `KIND BRIDGE`. `names` lets the bridge's containers reach the name server. `ports` lets
+ * clients of published ports reach these containers. `subnets` admits packets from the network's other subnets.
  */
 export type Opening = `${'names' | 'ports' | 'ipv6-ports' | 'subnets' | 'ipv6-subnets'} ${string}`;
 
@@ -96,7 +97,7 @@ export interface Machine {
   conntrack(lines: readonly string[]): Promise<void>;
   /** Lists the connections that have this bit in their mark, or all connections. */
   connections(mark: string | undefined, hasIpv6: boolean): Promise<ConnectionList>;
-  /** Watches for clients that rules hold. Returns the function that stops it. */
+  /** Watches for clients that the rules hold back because their service is scaled to zero. Returns a function that stops watching. */
   arrivals(listener: ArrivalListener): () => void;
   /** Watches for changes of devices, routes and firewalls. */
   readonly monitor: Monitor;
@@ -111,6 +112,7 @@ export interface Machine {
   close(opening: Opening): Promise<void>;
   /** Makes the machine's other firewalls accept the networks' packets. `bridges` is a wildcard. */
   acceptPackets(devices: Devices): Promise<void>;
+  /** Removes the rules that `acceptPackets` has added. */
   withdraw(devices: Devices): Promise<void>;
   /** Allows this machine's own processes to reach containers from 127.0.0.1. */
   routeLoopback(bridge: string): Promise<void>;

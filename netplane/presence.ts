@@ -31,7 +31,7 @@ export class Presence {
   readonly subnet: number;
   /** The desired peers of its VXLAN device. */
   readonly peers = new Ledger();
-  /** Index of that device; undefined while the network is incomplete. */
+  /** The kernel's index of the subnet's VXLAN device; undefined while the network is incomplete. */
   device: number | undefined;
   /** The largest packet of its containers, bytes. */
   mtu = 0;
@@ -51,7 +51,7 @@ export class Presence {
   published: readonly string[] = [];
   /** Address of its name server. */
   dns: string | undefined;
-  /** Index of the device that has the `peers` of the last `take`. */
+  /** Index of the VXLAN device to which the last `takePeerChanges` was applied successfully. */
   #syncedDevice: number | undefined;
   /** Index of a device that has no peers yet. */
   #created: number | undefined;
@@ -67,6 +67,7 @@ export class Presence {
     return this.device === this.#syncedDevice || this.device === this.#created;
   }
 
+  /** Notes that the VXLAN device was just created, and so has no peers yet. */
   noteCreated(): void {
     this.#created = this.device;
   }
@@ -78,7 +79,8 @@ export class Presence {
   }
 
   /**
-   * Returns the changes for the device; `done` must be called when they were applied.
+   * Returns the pending peer changes for the device, and clears them. The device's peers count as unknown until the caller has applied
+   * the changes and called `done`.
    * @param found the device's actual peers; needed only if `isKnown` is false
    */
   takePeerChanges(found: ReadonlyMap<string, string> = new Map()): {

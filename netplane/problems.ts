@@ -45,6 +45,7 @@ const advice: readonly (readonly [words: RegExp, todo: string])[] = [
   ],
 ];
 
+/** Returns the remedy for an error message, or undefined if none is known. */
 export const todoFor = (reason: string): string | undefined =>
   advice.find(([pattern]) => pattern.test(reason))?.[1];
 
@@ -61,7 +62,10 @@ const unrepairableParts = new Set([
 /** How long a failure must last before it is reported to the swarm. */
 const failingMs = shortenedInTests(60_000);
 
-/** Logs each problem once, until it changes or ends. */
+/**
+ * Logs each problem once, until it changes or ends. A problem is identified by `of`, the name of the affected part. `report` only logs
+ * it. `fail` also counts it as a "failure", which is shown to the swarm if it lasts. `resolve` ends either kind.
+ */
 export class Problems {
   readonly #report: Report;
   readonly #reported = new Map<string, string>();
@@ -72,6 +76,7 @@ export class Problems {
     this.#report = report;
   }
 
+  /** Whether there is a problem that another check of the networks might repair. */
   get needsCheck(): boolean {
     return [...this.#reported.keys()].some((of) => !unrepairableParts.has(of));
   }

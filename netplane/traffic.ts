@@ -19,6 +19,10 @@ import type { Sleepers } from './connections/sleepers.ts';
 import type { Touched } from './tables/tables.ts';
 import { gatewayOf, settingsOf } from './tables/row-settings.ts';
 
+/**
+ * What `Traffic` needs. A `Presence` is one subnet of a network on this machine. Its "peers" are the neighbor and forwarding entries of
+ * its VXLAN device. "Elements" are the contents of natswarm's nftables sets and maps. `sleepers` notices clients of services at scale zero.
+ */
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly machine: Pick<
     Machine,
@@ -60,7 +64,7 @@ export class Traffic {
     this.#cuts = new Cuts(options.machine, problems);
   }
 
-  /** Updates the settings for changed or removed rows. */
+  /** Recomputes the wanted peers and elements for these changed or removed rows. The kernel gets them with the next `direct`. */
   updateSettings({ id, table, subnet, peers }: Presence, keys: Iterable<string>): void {
     const { self, sleepers } = this.#options;
     const ofPeers = new Map<string, Entries>();
@@ -84,7 +88,7 @@ export class Traffic {
     this.#rules.elements.set(new Map(owners.map((owner) => [owner, []])));
   }
 
-  /** Applies the settings. Resolves with whether that succeeded for the rules, and for the peers of these subnets. */
+  /** Writes the wanted settings to the kernel. Resolves with whether that succeeded for the rules, and for the peers of these subnets. */
   async direct(presences: Iterable<Presence> = []): Promise<boolean> {
     const isDone = await this.#rounds.next();
     return isDone && [...presences].every((one) => !this.#withWrongPeers.has(one));
@@ -99,7 +103,10 @@ export class Traffic {
     this.#cuts.note({ dead: [...dead].flatMap(withIpv6), leaving: [...leaving].flatMap(withIpv6) });
   }
 
-  /** Loads natswarm's rules again if they were removed. Resolves with whether they were, also if an update has restored them since. */
+  /**
+   * Loads natswarm's rules again if another program has removed them. Resolves with true if they had been removed, even if an ordinary
+   * update has already restored them.
+   */
   async check(): Promise<boolean> {
     const { problems } = this.#options;
     let isRemoved = false;
@@ -160,7 +167,7 @@ export class Traffic {
     this.#rules.elements.set(new Map([['bridges', bridges.flatMap(bridgeElements)]]));
     this.#rules.elements.set(new Map([['local bridges', localBridges().map(localBridge)]]));
     const shape = await this.#shape();
-    // in the same turn as the update, so that no port of a newer table is missing
+    // Nothing may be awaited between this line and the update. Otherwise a newer table could add a port that `closed` lacks.
     this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
     const wasLoaded = this.#rules.isLoaded;
     const udpPorts = await this.#rules.update(shape);
@@ -185,7 +192,7 @@ export class Traffic {
     }
   }
 
-  /** Updates the peers of all networks in one batch. A batch stops at its first error, so after one, each network gets its own. */
+  /** Updates the peers of all subnets in one batch. A batch stops at its first error, so after an error each subnet is sent separately. */
   async #updatePeers(): Promise<void> {
     const { presences, machine, problems } = this.#options;
     const ready = [...presences.values()].filter(({ device }) => device !== undefined);

@@ -68,8 +68,8 @@ export function tlsInfo(trustRootPem: string, issuerPem: string): TlsInfo {
 }
 
 /**
- * Returns a node's TLSInfo: the trusted root that has issued its certificate, and the first one, which is the cluster's current root
- * (`trustedRootsPem`). Throws `bad-certificate` if none of them has.
+ * Returns a node's TLSInfo. `TrustRoot` is the first root in `rootsPem`, which is the cluster's current root. The issuer fields describe
+ * the root that has issued the node's certificate. Throws `bad-certificate` if no root in `rootsPem` has issued it.
  */
 export function nodeTlsInfo(certificatePem: string, rootsPem: string): TlsInfo {
   const roots = readCertificates(rootsPem);
@@ -122,8 +122,8 @@ function parseCertificate(der: Buffer): Certificate {
   } catch (cause) {
     throw new PkiError('bad-certificate', 'unreadable certificate', { cause });
   }
-  // OpenSSL looks for PEM inside whatever it is given first. DER that hides a certificate as PEM would
-  // make it read that one, so what is walked below must be what it has read (and will verify).
+  // OpenSSL first searches its input for PEM, so DER that embeds a PEM certificate would make it read the embedded one. The fields that
+  // are parsed below must come from the same certificate that OpenSSL has read and will verify.
   if (!x509.raw.equals(der)) throw new PkiError('bad-certificate', 'ambiguous certificate');
   const [body] = readChildren(readDer(x509.raw), tags.sequence);
   const fields = readChildren(expectTag(body, tags.sequence), tags.sequence);

@@ -65,6 +65,7 @@ export function makeIssuer(certificatePem: string, key: KeyObject): SigningCa {
   return { certificate, key, scheme: signatureScheme(key) };
 }
 
+/** The settings of a new self-signed root. */
 export interface RootOptions {
   readonly key: KeyObject;
   readonly nowMs: number;
@@ -100,6 +101,7 @@ interface LeafOptions {
   readonly validityMs: number;
 }
 
+/** The identity to put into a node's or client's certificate. */
 export interface NodeCertificateOptions extends LeafOptions {
   readonly nodeId: string;
   readonly role: Role;

@@ -1,6 +1,6 @@
 /**
- * CAs that sign for the cluster and keep the root's key to themselves: CFSSL's `sign` call, as Swarm uses it. What goes
- * over the network is a port (`adapters/cfssl.ts`); what comes back is checked here before anybody uses it.
+ * Has external CAs sign certificates for the cluster, with CFSSL's `sign` call as in Swarm. Such a CA keeps the root's key to itself.
+ * `adapters/cfssl.ts` makes the HTTPS requests. This file builds their bodies, and checks each returned certificate before it is used.
  */
 
 import type { RootMaterial } from '../domain/managers/ca/ports.ts';
@@ -26,7 +26,7 @@ export interface CfsslClient {
 }
 export type CfsslConnect = (trustedRootsPem: string) => CfsslClient;
 
-/** Receives every failed attempt: only the last error is thrown, and `queryExternalCa` throws none. */
+/** Receives every failed attempt. `signExternally` throws only the last error, and `queryExternalCa` throws no error at all. */
 export type CfsslReport = (url: string, error: unknown) => void;
 
 /** The subject of a certificate; the key comes with the request. */
@@ -45,6 +45,7 @@ const caProfile = 'CA';
 /** Basic constraints of a CA: `SEQUENCE { TRUE }`; CFSSL takes no extension from a request, only from the call. */
 const caExtension = { id: '2.5.29.19', critical: true, value: '30030101ff' };
 
+/** Returns the body of the `sign` call for a node's certificate. */
 export const signBody = ({ nodeId, role, clusterId, requestPem }: ExternalRequest): string =>
   JSON.stringify({
     hosts: dnsNames(nodeId, role),
@@ -53,7 +54,7 @@ export const signBody = ({ nodeId, role, clusterId, requestPem }: ExternalReques
     profile: '',
   });
 
-/** Returns the body of a `sign` call that makes a root an intermediate of the CA's own. Throws `bad-key`, `bad-certificate`. */
+/** Returns the body of a `sign` call that cross-signs a new root with the external CA's root. Throws `bad-key`, `bad-certificate`. */
 export function crossSignBody({ certPem, keyPem }: RootMaterial): string {
   const key = privateKeyFromPem(keyPem);
   const { x509 } = readCertificate(certPem);
@@ -176,7 +177,7 @@ async function firstOf(
   throw failure;
 }
 
-/** Has an external CA issue a node's certificate. As with `Authority.signNode`, the intermediate follows it during a rotation. */
+/** Has an external CA issue a node's certificate. During a root rotation, the cross-signed intermediate is appended to the result. */
 export async function signExternally(
   connect: CfsslConnect,
   signing: ExternalSigning,

@@ -42,6 +42,7 @@ export function privateKeyFromPem(pem: string): KeyObject {
   }
 }
 
+/** Returns the DER SubjectPublicKeyInfo (SPKI) of a public key, or of a private key's public half. */
 export function spkiOf(key: KeyObject): Buffer {
   const publicKey = key.type === 'private' ? createPublicKey(key) : key;
   return publicKey.export({ type: 'spki', format: 'der' });

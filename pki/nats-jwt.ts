@@ -18,6 +18,7 @@ export interface SubjectRules {
   readonly deny?: readonly string[];
 }
 
+/** What a connection may do on the bus. */
 export interface Permissions {
   readonly publish: SubjectRules;
   readonly subscribe: SubjectRules;
@@ -118,9 +119,9 @@ export interface AuthRequest {
 }
 
 /**
- * Reads the JWT of a callout and checks its signature, form, audience and age. The signing server
- * vouches for itself: that a message on `$SYS.REQ.USER.AUTH` came from a server is for the account it
- * arrives in to guarantee, which must hold no other users. Throws `bad-jwt`.
+ * Reads the JWT of a callout and checks its signature, form, audience and age. The JWT names its own signing key, so the signature does
+ * not prove that a real server sent it. The NATS account in which `$SYS.REQ.USER.AUTH` arrives must guarantee that, by having no other
+ * users. Throws `bad-jwt`.
  */
 export function decodeAuthRequest(token: string, nowMs: number): AuthRequest {
   const claims = openClaims(token);

@@ -78,6 +78,7 @@ export const sealKeyPem = (pem: string, secret: string): string =>
     .export({ type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: secret })
     .toString();
 
+/** Reports whether a PEM text holds an encrypted private key, such as a result of `sealKeyPem`. */
 export const isSealedPem = (pem: string): boolean => pem.includes('BEGIN ENCRYPTED PRIVATE KEY');
 
 /** Undoes `sealKeyPem`. Throws `bad-sealed` if it is another secret. */

@@ -18,6 +18,7 @@ type Refusal =
   | 'issuer-out-of-date'
   | 'bad-signature';
 
+/** The identity in an accepted certificate, or why the certificate was refused. */
 export type Verification =
   | {
       readonly ok: true;
@@ -95,7 +96,7 @@ function fieldRefusal(
   if (nowMs < certificate.notBeforeMs) return 'not-yet-valid';
   if (nowMs > certificate.notAfterMs) return 'expired';
   if (certificate.isCa) return 'is-a-ca';
-  // Node's typings leave out that a certificate without the extension has none.
+  // Node's `keyUsage` lists the extended key usages. Despite its type, it is undefined if the certificate lacks that extension.
   const usages = certificate.x509.keyUsage as readonly string[] | undefined;
   if (usages?.includes(clientAuth) !== true) return 'not-for-clients';
   return undefined;

@@ -11,6 +11,7 @@ import { Lease, type LeaseOptions } from './lease.ts';
 import { type ClientLink, noResponse } from './link.ts';
 import { type ActorEvent, type ActorView, subjectOf } from './remote-actor.ts';
 
+/** The options for running a program's own xstate actor. A "copy" is one of several processes that use the same client credentials. */
 export interface RunOptions<T extends AnyActorLogic> extends LeaseOptions {
   /**
    * Runs the actor in only one copy of the program. The others stand by, and one of them starts it, with its kept state, when that copy
@@ -58,7 +59,7 @@ class ObservedRegistry extends Registry {
   }
 }
 
-/** An actor that runs only while this copy of the program holds its lease. */
+/** An actor that runs only while this copy holds its lease. Aborting `end` stops it; `ended` resolves once the lease is released. */
 interface Standby {
   readonly end: AbortController;
   readonly ended: Promise<void>;
@@ -142,6 +143,7 @@ export class OwnActors {
     }
   }
 
+  /** Stops an actor. For a standby actor, it also releases the lease and stops competing for it. */
   async stop(name: string): Promise<void> {
     const standby = this.#standbys.get(name);
     standby?.end.abort();
@@ -158,6 +160,7 @@ export class OwnActors {
     this.#announce(name, false);
   }
 
+  /** Stops the running instance and saves its final state. Unlike `stop`, it does not end the competition for the actor's lease. */
   async #halt(name: string): Promise<void> {
     const run = this.#options.get(name);
     await this.#supervisor.stop(name);

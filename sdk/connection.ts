@@ -3,6 +3,7 @@ import { type Clock, pause } from '../lib/clock.ts';
 import { background } from '../lib/report.ts';
 import type { SwarmError } from './errors.ts';
 
+/** The state of a program's connection to the bus. */
 export interface ConnectionState {
   /**
    * While it is `reconnecting`, calls and streams wait. While it is `refused`, they fail, because the managers do not accept the
@@ -23,7 +24,10 @@ export interface Connection {
 export interface ConnectionPorts {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
-  /** Finds out why no manager accepts a connection: `Unauthenticated` or `Unavailable`, or undefined if one does. Never rejects. */
+  /**
+   * Finds out why no manager accepts a connection. Resolves with an `Unauthenticated` or `Unavailable` error, or with undefined if a
+   * manager accepts connections again. Never rejects.
+   */
   readonly diagnose?: (downMs: number, signal: AbortSignal) => Promise<SwarmError | undefined>;
 }
 

@@ -13,6 +13,10 @@ import { Lease, type LeaseOptions, type Tenure } from './lease.ts';
 import type { ClientLink } from './link.ts';
 import type { TypeSelector } from './types.ts';
 
+/**
+ * The options of a durable consumer: a named event reader whose position the managers store. If several copies of a program run it, the
+ * "holder" of its lease handles the events, and the other copies stand by.
+ */
 export interface ConsumeOptions<Selector extends TypeSelector = TypeSelector>
   extends Pick<EventOptions<Selector>, 'types' | 'services' | 'stacks'>,
     LeaseOptions {
@@ -24,6 +28,7 @@ export interface ConsumeOptions<Selector extends TypeSelector = TypeSelector>
   readonly onRole?: ((role: 'holder' | 'standby') => void) | undefined;
 }
 
+/** What a handler receives besides the event. */
 export interface Delivery {
   /** The number of this attempt: 1 at first, and higher after failures. */
   readonly attempt: number;
@@ -31,6 +36,7 @@ export interface Delivery {
   readonly signal: AbortSignal;
 }
 
+/** Handles one event. If it throws or rejects, it is called again with the same event after a pause. */
 export type EventHandler<Event = ChangeEvent> = (event: Event, delivery: Delivery) => unknown;
 
 interface Page {
@@ -129,6 +135,7 @@ export class Consumer {
     return (await this.#request('pull', { waitMs: pullWaitMs }, signal)) as Page;
   }
 
+  /** Handles a page's events in order. It acknowledges each event singly while the budget `singleAcks` lasts, and otherwise in groups. */
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
     const { clock } = this.#link;
     let since = clock.now();

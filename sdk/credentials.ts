@@ -13,7 +13,7 @@ interface Identity {
   readonly id: string;
   /** The managers' bus addresses, as `host:port`. */
   readonly servers: readonly string[];
-  /** Those of `servers` that the managers have named. They are dropped when their manager leaves. */
+  /** The entries of `servers` that came from the managers, not from the user. Such an entry is dropped when its manager leaves. */
   readonly reported?: readonly string[];
   /** Set for a task, whose node keeps the files current. */
   readonly renewedBy?: 'node';
@@ -103,7 +103,7 @@ export class Credentials implements ClientCertificate {
 
   /** Stores a renewed certificate, together with the root CAs and addresses that the manager has sent with it. */
   take({ Certificate, Roots, Servers }: Grant): void {
-    // the roots first: managers that already have the new one are trusted from here on
+    // The roots are written first, so that managers that already use a new root are trusted from here on.
     this.#write('ca.pem', Roots);
     this.#write('cert.pem', Certificate);
     this.takeServers(Servers);
@@ -123,6 +123,13 @@ export class Credentials implements ClientCertificate {
     }
   }
 
+  /**
+   * Turns the probes of all managers into one error. The first matching case applies:
+   * - A manager has accepted the connection: no error.
+   * - A manager says that the client was removed, or has rejected the certificate: `Unauthenticated`.
+   * - Otherwise: `Unavailable`.
+   * @param downMs how long the connection has been down
+   */
   #errorFor(results: readonly ProbeResult[], downMs: number): SwarmError | undefined {
     const has = (wanted: ProbeResult['outcome']): boolean =>
       results.some(({ outcome }) => outcome === wanted);

@@ -4,6 +4,7 @@ import { pause } from '../lib/clock.ts';
 import { hasCode, isOutage } from './errors.ts';
 import type { ClientLink } from './link.ts';
 
+/** The options of a lease, which lets only one copy (process) of a program run a consumer or an actor. That copy is the "holder". */
 export interface LeaseOptions {
   /**
    * How long another copy waits for a silent holder, ms; from 1 s to 10 minutes, and 3 s by default. Raise it if the program blocks its
@@ -103,6 +104,7 @@ export class Lease {
     }
   }
 
+  /** Requests or renews the lease until `release`. Without a response, a held lease stays valid until it expires. */
   async #poll(): Promise<void> {
     const { clock } = this.#link;
     const { signal } = this.#end;
@@ -131,7 +133,7 @@ export class Lease {
       return (result as { readonly Held: boolean }).Held;
     } catch (error) {
       if (hasCode(error, 'ResourceExhausted')) return undefined;
-      // this request usually times out before the manager stops looking for a leader
+      // Any outage counts as a missing leader, because this request usually times out before the manager stops looking for a leader.
       if (!isOutage(error)) throw error;
       this.#stalledSince = since;
       this.#link.monitor.stalled(since);

@@ -26,6 +26,7 @@ interface Reply extends Partial<BusAnswer> {
   readonly error?: { readonly code: string; readonly message: string; readonly reason?: string };
 }
 
+/** A successful response on the bus. */
 export interface BusAnswer {
   readonly result: unknown;
   /** The response reflects at least this log index. */
@@ -85,7 +86,13 @@ export const connectionOptions = (id: string) =>
     reconnectToServer: leastRecentlyDialed,
   }) as const;
 
-/** A client's bus connection. Reconnects automatically. */
+/**
+ * A client's bus connection. Reconnects automatically. Its request methods build on each other:
+ * - `requestAt` sends one request to any subject, and `request` sends one to the managers.
+ * - `queueRequest` adds a limit on concurrent requests.
+ * - `requestWithRetry` adds retries after transient errors.
+ * - `withLeader` can wrap any of them, to wait while the swarm has no leader.
+ */
 export class ClientLink {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
@@ -104,8 +111,8 @@ export class ClientLink {
   readonly #inFlight = new Queue(inFlightMax);
 
   /**
-   * @internal The types of NATS' client restrict a program's own settings more than the SDK does.
-   * @param id of the client
+   * @internal Hidden from the published types, because the NATS client's types would restrict a program's settings more than the SDK does.
+   * @param id the client's ID
    */
   constructor(id: string, connection: NatsConnection, options: LinkOptions = {}) {
     this.id = id;

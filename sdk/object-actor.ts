@@ -45,6 +45,7 @@ export type Outcome =
   /** No manager responded, or the object can no longer be read; see `error`. The change may have been applied. */
   | 'unknown';
 
+/** What an object's actor has in its xstate context, besides its input. */
 export interface ObjectContext<View> {
   /** The latest status. */
   readonly view: View | undefined;
@@ -72,7 +73,10 @@ export interface ObjectKind<
   readonly commands: Readonly<Record<Command['type'], State | undefined>>;
   /** Reads the object, or returns undefined if it does not exist. */
   read(input: Input, signal: AbortSignal): Promise<Reading<View> | undefined>;
-  /** Sends a command. Resolves with what it and the earlier commands of its outcome have requested. */
+  /**
+   * Sends a command. `requested` describes the changes of the earlier commands that share its outcome. Resolves with that description,
+   * extended by this command's change. `isIntact` later compares it with the object.
+   */
   send?(
     input: Input,
     command: Command,
@@ -89,6 +93,7 @@ export interface ObjectKind<
   outcomeOf(view: View, command: Command | undefined): Outcome;
 }
 
+/** The type of the xstate machine that `objectActor` creates. */
 export type ObjectActor<
   Input,
   View,
@@ -128,11 +133,11 @@ export type Report =
 
 /** What a persisted snapshot keeps of a driver. */
 interface DriverState<Command, Requested> {
-  /** The number of commands that have no response yet. */
+  /** The number of "open" commands: those that are queued or sent, and have no response yet. */
   open: number;
   /** The last command that the managers have accepted. */
   applied?: Command;
-  /** What the latest command requested, as returned by `send`. The name is stored in snapshots. */
+  /** What the commands have requested, as last returned by `send`. Do not rename this field, because persisted snapshots contain it. */
   asked?: Requested | undefined;
   /** The outcome so far. It is reported only when no command is open. */
   outcome: Outcome;
@@ -199,7 +204,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
       } finally {
         this.#state.open -= 1;
       }
-      // the next read reports the outcome, but it would wait for the end of the outage
+      // The read below would report the outcome only after the outage has ended, so the outcome is reported now.
       if (outage !== undefined) this.fail(outage, this.#state.outcome);
       await this.#read();
     });
@@ -235,7 +240,12 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     this.#end.abort();
   }
 
-  /** Reads the object, and reports its view and the outcome to the machine. The view is held back while a command is open. */
+  /**
+   * Reads the object, and reports to the machine:
+   * - If the object does not exist, it reports `gone`.
+   * - If a command is still open, it reports no view, but records a rollback as the outcome.
+   * - Otherwise it reports `seen`, with the view and the outcome. After a `remove`, the outcome is pending while the object exists.
+   */
   async #read(): Promise<Reading<View> | undefined> {
     const reading = await this.#withLeader((signal) => this.#kind.read(this.#input, signal));
     const isRemoving = this.#state.applied?.type === 'remove';
@@ -299,7 +309,7 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     }, afterMs);
   }
 
-  /** Records an outcome unless there already is one. Returns the outcome to report. */
+  /** Records `outcome` unless a final one is already recorded. Returns the outcome to report: `pending` while a command is open. */
   #conclude(outcome: Outcome): Outcome {
     if (this.#state.outcome === 'pending') this.#state.outcome = outcome;
     return this.#state.open === 0 ? this.#state.outcome : 'pending';

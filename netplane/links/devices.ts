@@ -23,6 +23,7 @@ import { todoFor } from '../problems.ts';
 import { routingMarks, ruleLines } from './routing.ts';
 import { underlayAddress } from './underlay.ts';
 
+/** What `Devices` needs. `networks` manages the "stand-ins": the engine's local bridge networks that implement swarm networks. */
 export interface DevicesOptions extends PlaneParts {
   readonly networks: StandInNetworks;
   readonly dns: DnsListener;
@@ -32,6 +33,7 @@ export interface DevicesOptions extends PlaneParts {
   readonly onGone: (presence: Presence) => void;
 }
 
+/** Returns natswarm's "openings": its accept rules in the engine's firewall, each written `KIND BRIDGE`. */
 const openingsIn = ({ open = new Set(), openInIpv6 = new Set() }: Firewall): readonly Opening[] => [
   ...open,
   ...openInIpv6,
@@ -52,7 +54,7 @@ function problemOf(error: Error): EngineError {
 export class Devices {
   readonly #options: DevicesOptions;
   readonly #rounds: Rounds<boolean>;
-  /** Whether an earlier daemon may have left something. */
+  /** True until the first run has succeeded. Until then, an earlier daemon may have left networks, devices or rules behind. */
   #isFirst = true;
   /** Whether other programs may have changed the firewall. */
   #isUnverified = false;
@@ -87,6 +89,7 @@ export class Devices {
     if (mayHavePorts || !(await this.hairpin(presence))) await this.repair();
   }
 
+  /** Lets the bridge's new containers reach themselves by a virtual IP. Resolves with false if that needs a full reconciliation. */
   hairpin({ id, mtu }: Presence): Promise<boolean> {
     const { machine, names } = this.#options;
     return machine.hairpin({ bridge: names.bridge(id), vxlan: names.vxlan(id), mtu });
@@ -111,12 +114,20 @@ export class Devices {
     await machine.withdraw({ bridges: names.bridges, tunnel: names.tunnel, hasHeldDns: true });
   }
 
+  /**
+   * Runs one reconciliation, and resolves with whether every subnet has its VXLAN device. The steps, in order:
+   * - Inspect the machine, and remove unneeded networks.
+   * - Update the routing rules and the WireGuard tunnel.
+   * - Create what each network lacks.
+   * - Inspect again if something has changed, and adapt the machine's other firewalls if necessary.
+   * - Record the result in each presence.
+   */
   async #repair(): Promise<boolean> {
     if (this.#hasLeft) return true;
     const { presences, problems, encryption, machine } = this.#options;
     // There is nothing to set up, and the first run has already removed any leftovers.
     if (presences.size === 0 && !this.#isFirst && !encryption.isInUse) return true;
-    // later changes start another run
+    // This run works on a snapshot of the presences. Later changes start another run.
     let current = [...presences.values()];
     try {
       const isUnverified = this.#isUnverified;
@@ -253,7 +264,7 @@ export class Devices {
     const presence = presences.get(id);
     if (presence !== undefined) {
       if (isNeeded(presence.table, self)) return false;
-      // new tasks wait for the next run
+      // Mark the network as incomplete, so that a new task waits for the next run instead of joining a network that is being removed.
       presence.device = undefined;
     }
     try {
@@ -289,7 +300,8 @@ export class Devices {
     for (const [presence, overlay] of overlays) {
       const steps = planOverlay(overlay, found);
       const { isEncrypted } = presence.table.network ?? {};
-      // Even without a tunnel, an unencrypted device must be replaced. The firewall then drops the network's packets.
+      // `unsealed` says why an encrypted network has no tunnel. Its steps still run, because a VXLAN device that sends unencrypted
+      // packets must be replaced even then. The firewall drops the network's packets until the tunnel exists.
       presence.unsealed =
         isEncrypted && tunnelError ? new EngineError(tunnelError, true) : undefined;
       presence.problem = undefined;

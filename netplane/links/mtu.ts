@@ -42,7 +42,7 @@ export function containerMtu(
     ? mtuBelowTunnel(uplink, [network]) - encryptedOverheadBytes
     : Math.min(uplink?.mtu ?? ethernetMtu, ethernetMtu) -
       vxlanOverheadBytes[isOverIpv6 ? 'ipv6' : 'ipv4'];
-  // below its minimum, devices lose IPv6 for good, so larger packets are sent in fragments
+  // A device whose MTU is below IPv6's minimum loses IPv6 for good. So the MTU is never lower, even if packets must then be fragmented.
   return Math.min(network.mtu ?? Infinity, Math.max(fitting, hasIpv6 ? mtuMin.ipv6 : 0));
 }
 
@@ -76,7 +76,7 @@ function leadsTo({ link_index: peer, addr_info: own = [] }: ContainerLink, port:
 
 /**
  * Returns the files at which the engine has mounted its containers' network namespaces. Under systemd, the daemon has its own mounts,
- * which miss these unless /run is shared. So those of PID 1 are read, if that is on the same network.
+ * which lack these files unless /run is a shared mount. So the mounts of PID 1 are read, if PID 1 is in the daemon's network namespace.
  */
 async function containerNamespaces(): Promise<ReadonlySet<string>> {
   const networkOf = (pid: string): Promise<string> =>

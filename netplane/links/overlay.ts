@@ -28,6 +28,7 @@ export interface LocalOverlay extends StandInNetwork {
   readonly isRouted: boolean;
 }
 
+/** What one inspection has found on this machine. `links` has the network devices by name. */
 export interface ObservedNetworks {
   readonly links: ReadonlyMap<string, NetworkDevice>;
   /** The engine's bridge networks that stand in for swarm networks. Undefined if they were not requested or the engine did not respond. */
@@ -38,6 +39,7 @@ export interface ObservedNetworks {
   readonly routing: Routing | undefined;
 }
 
+/** One action that brings a network closer to its wanted setup. `lines` are commands for `ip`; `open` adds a firewall accept rule. */
 export type OverlayStep =
   | { readonly do: 'create'; readonly network: StandInNetwork }
   | { readonly do: 'remove'; readonly network: StandInNetwork }
@@ -90,7 +92,15 @@ export function overlayOf(
   };
 }
 
-/** Plans the steps for one network. There are none if it is complete, or if its bridge is missing and the engine is unreachable. */
+/**
+ * Plans the steps for one network. There are none if the network is complete, or if its bridge is missing and the engine is unreachable.
+ * The steps come in this order, each only if it is needed:
+ * - Have the engine create the network, after removing one with wrong settings.
+ * - Set the bridge's kernel options, and mark existing connections.
+ * - Configure the bridge, its address and route, and the VXLAN device.
+ * - Enable hairpin mode on the containers' ports.
+ * - Add accept rules to the engine's firewall.
+ */
 export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): readonly OverlayStep[] {
   const { links, networks, firewall, routing } = found;
   const network = networks?.find(({ id }) => id === wanted.id);
@@ -107,7 +117,8 @@ export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): read
   if (wanted.isIngress && !(exists && bridge.mac === wanted.mac))
     steps.push({ do: 'loopback', bridge: wanted.bridge });
   if (!(exists && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
-  // Such an address is about to be removed with its route (see `routeLines`), and open connections then depend on natswarm's marks.
+  // A gateway address that the engine has added is about to be removed with its route (see `routeLines`). Open connections then
+  // depend on natswarm's marks.
   if (exists && engineAddresses(wanted, bridge).length > 0)
     steps.push({ do: 'adopt', subnet: wanted.subnet });
   const existingDevices = exists
@@ -213,7 +224,11 @@ function ipv6Lines({ ipv6, bridge }: LocalOverlay, found: NetworkDevice): readon
   return [`address replace ${ipv6.gateway}/${ipv6.subnet.split('/')[1]} dev ${bridge} nodad`];
 }
 
-/** Returns the commands that create or update the VXLAN device. With `proxy`, it responds to ARP for known addresses and forwards none. */
+/**
+ * Returns the commands that create or update the VXLAN device. With the option `proxy`, the device answers ARP requests for known
+ * addresses itself, and forwards no ARP request to other nodes.
+ * @param exists whether the bridge exists and can stay; otherwise the VXLAN device is created again
+ */
 function vxlanLines(
   wanted: LocalOverlay,
   found: NetworkDevice | undefined,

@@ -12,6 +12,7 @@ import type { TableStore } from '../tables/tables.ts';
 import { gatewayOf, subnetWith } from '../tables/row-settings.ts';
 import { type RoutingRule, routingTable } from './routing.ts';
 
+/** The fields of a task that determine its reply rules. */
 export type RoutedTask = Pick<Task, 'id' | 'spec' | 'addresses' | 'endpoint'>;
 
 /** Runs `ip` in the network namespace of a task. Resolves with its output, or with undefined if the container is not running. */
@@ -37,7 +38,7 @@ interface ReplyRoute {
 /** Shortly before the main table, and after the rules that a VPN in the container adds. */
 const priorities = { connected: 32_000, ports: 32_001, address: 32_002 } as const;
 
-/** Returns the commands that complete the rules. The rule for the address comes last, and shows that all are there. */
+/** Returns the `ip` commands that add the task's missing rules. The address rule is added last, so its presence shows that all exist. */
 function replyLines(
   { endpoint }: RoutedTask,
   { address, gateway }: ReplyRoute,
@@ -45,7 +46,7 @@ function replyLines(
 ): readonly string[] {
   const has = (priority: number): boolean => found.some((rule) => rule.priority === priority);
   if (has(priorities.address)) return [];
-  // a UDP socket on all addresses takes its source from the route, so its port must select that
+  // A UDP socket that listens on all addresses gets its source address from the route. So a rule must select the route by source port.
   const ports = (endpoint?.Ports ?? [])
     .filter(isMeshPort)
     .map(({ Protocol, TargetPort }) => `ipproto ${ipProtocols[Protocol]} sport ${TargetPort}`);
@@ -66,6 +67,7 @@ function replyLines(
 /** IP protocol numbers. `ip` would look names up in /etc/protocols, which a host may lack. */
 const ipProtocols = { tcp: 6, udp: 17, sctp: 132 } as const;
 
+/** Adds the reply rules to this node's tasks, and remembers the tasks for which that has failed. */
 export class ReplyRoutes {
   readonly #options: ReplyRoutesOptions;
   readonly #done = new Set<string>();

@@ -9,6 +9,7 @@ export interface WireguardKeys {
   readonly publicKey: string;
 }
 
+/** Another node in the tunnel. `endpoint` is its address outside the tunnel, and `address` its address inside. */
 export interface TunnelPeer {
   readonly publicKey: string;
   /** Its address for the tunnel's packets, `address:port`. */
@@ -50,7 +51,7 @@ const keyHead = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
 /**
  * Returns the key pair with the private key clamped (RFC 7748, 5), which does not change the public key. The kernel stores the clamped
- * form. It would take any other for a new key at each `wg syncconf`, and end the sessions with all peers.
+ * form. It would mistake an unclamped key for a new key at each `wg syncconf`, and end the sessions with all peers.
  */
 export function keysOf(privateKey: string): WireguardKeys {
   const scalar = Buffer.from(privateKey, 'base64');

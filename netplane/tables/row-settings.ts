@@ -16,7 +16,10 @@ import type { Table } from './tables.ts';
 import { underlayAddress } from '../links/underlay.ts';
 import { tunnelAddress } from '../links/wireguard.ts';
 
-/** The kernel settings that follow from one row of a network's table. */
+/**
+ * The kernel settings that follow from one row of a network's table. A row describes the network itself, or one of its nodes, services or
+ * tasks. `Entries` are pairs of a name and a value. firewall/ruleset.ts has the rules that use the nftables sets and maps.
+ */
 export interface RowSettings {
   /** On the network's VXLAN device: `neigh ADDRESS` → its MAC, `fdb MAC` → its node. */
   readonly peers: Entries;
@@ -81,7 +84,10 @@ export function subnetWith({ network }: Table, address: string): number {
 const isOnSubnet = (table: Table, address: string | undefined, subnet: number): boolean =>
   address !== undefined && subnetWith(table, address) === subnet;
 
-/** Returns this node's address on the subnet. On one subnet of the ingress network each node has its own, so that responses return. */
+/**
+ * Returns this node's gateway address on the subnet. Normally all nodes use the same address. On the ingress network, each node also has
+ * an address of its own, so that responses return to it. That address is the gateway on the subnet that contains it.
+ */
 export function gatewayOf(table: Table, self: string, subnet = 0): string | undefined {
   if (table.network === undefined) return undefined;
   const { gateway } = narrowedToSubnet(table.network, subnet).overlay;
@@ -278,7 +284,10 @@ function publishedPortSettings(
   return { peers: [], elements: [...targetsOf(table, network, service), ...elements] };
 }
 
-/** Returns the ports at which the service's tasks accept connections on the ingress network: from anyone, or only from nodes. */
+/**
+ * Returns the elements for the ports at which the service's tasks accept connections on the ingress network. Ports in `targets` accept
+ * anyone. Ports in `bound_targets` are published on only one address or interface, and accept only connections that come through a node.
+ */
 function targetsOf(table: Table, network: NetworkRow, service: ServiceRow): Entries {
   const addresses = table
     .tasksOf(service)
@@ -317,6 +326,7 @@ function placeOf(bind: string | undefined): typeof anywhere {
 /** The place of a port on all addresses. `set` is the end of the nftables map's name, and `before` precedes the port in its key. */
 const anywhere = { family: 'ip', set: 'services', before: '' };
 
+/** Returns the addresses of the serving tasks. If the service prefers local tasks and this node has some, it returns only those. */
 function publishedBackends(table: Table, service: ServiceRow, self: string): readonly string[] {
   const own = table
     .tasksOf(service)
@@ -327,7 +337,12 @@ function publishedBackends(table: Table, service: ServiceRow, self: string): rea
 const backendsOf = (table: Table, service: ServiceRow): readonly string[] =>
   table.tasksOf(service).flatMap(({ isServing, address }) => (isServing ? [address] : []));
 
-/** Returns the elements that balance a target over its backends. The chain for their number selects one for each connection. */
+/**
+ * Returns the elements that balance `target`, a virtual IP or a published port, over its backends. They number the backends, and lead
+ * the target to a chain such as `vip_3`, which picks one of three backends for each connection.
+ * @param kind `vip`, or the published port's protocol
+ * @param isCounted whether autoscaling counts the connections
+ */
 const balanceElements = (
   kind: string,
   target: string,

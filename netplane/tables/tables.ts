@@ -19,7 +19,7 @@ export interface Touched {
   readonly keys: ReadonlySet<string>;
   /** Addresses of ended tasks and of tasks on lost nodes, which no longer respond. */
   readonly dead: ReadonlySet<string>;
-  /** Addresses of tasks that receive no new clients: clients without a response yet should connect to another one. */
+  /** Addresses of tasks that have stopped serving. A client whose connection attempt is still unanswered should go to another task. */
   readonly leaving: ReadonlySet<string>;
 }
 /** A mutable `Touched`, used while it is being filled. */
@@ -33,7 +33,7 @@ const routeFields = ['addr', 'mesh', 'encryptsTraffic'] as const;
 /** This node's copy of one network's table, which the leader sends: rows for the network and for its nodes, services and tasks. */
 export class Table {
   readonly id: string;
-  /** Whether the leader no longer sends it: it keeps its last state. */
+  /** Whether the leader has stopped sending this table. The table then keeps its last state. */
   isForgotten = false;
   readonly #rows: Rows = {
     network: new Map(),
@@ -76,11 +76,13 @@ export class Table {
     return [...(this.#tasks.get(rowKey(owner)) ?? [])].flatMap((id) => this.get('task', id) ?? []);
   }
 
+  /** Returns all rows, as a change that replaces a whole table. */
   whole(): TableChange {
     const put = Object.values(this.#rows).flatMap((rows): TableRow[] => [...rows.values()]);
     return { networkId: this.id, isWhole: true, put, remove: [] };
   }
 
+  /** Applies a change, and returns what it affected. With `isWhole`, every row that `put` lacks is removed. */
   apply({ isWhole, put, remove }: TableChange): Touched {
     const touched: Touching = { keys: new Set(), dead: new Set(), leaving: new Set() };
     const putKeys = new Set(put.map(rowKey));

@@ -34,7 +34,8 @@ const pauses = { countMax: 8, firstMs: 1_000, maxMs: 30_000 } as const;
 
 let nextNonceAt = 0;
 
-// The library would sleep through rate limits in memory, and drop the types of errors. Here the caller retries.
+// The library's own interceptors would sleep through rate limits, and lose the types of errors. They are replaced by interceptors that
+// throw a `Refusal`, so that the caller decides when to retry.
 Object.assign(acme.axios.defaults, { timeout: 20_000, maxContentLength: 2 ** 20 });
 acme.axios.interceptors.request.clear();
 acme.axios.interceptors.response.clear();
@@ -69,6 +70,7 @@ const problemOf = (error: unknown): AcmeProblem =>
 
 const newKeyPem = (): string => privateKeyToPem(generateKeys().privateKey);
 
+/** Generates an account key and its JWK thumbprint. The CA is not contacted. */
 export function newAccount(): AcmeAccount {
   const keyPem = newKeyPem();
   const thumbprint = createHash('sha256')
@@ -92,6 +94,7 @@ async function registeredClient(settings: AcmeSettings & AcmeAccount): Promise<a
   return client;
 }
 
+/** Registers the account with the CA. A failure is returned as the result, with an explanation. */
 export const register = (settings: AcmeSettings & AcmeAccount): Promise<Registration> =>
   registeredClient(settings).then(
     () => ({ state: 'valid' }),
@@ -117,6 +120,7 @@ export async function order(
   }
 }
 
+/** Publishes the HTTP-01 challenge if it is pending, and waits for the CA to validate the order. Throws the challenge's error, if any. */
 async function authorize(
   client: acme.Client,
   placed: acme.Order,
