@@ -3,14 +3,14 @@
  * precede the engine's rules, which drop packets between bridges. They have their own chain, which is reached in two ways:
  *
  * - FORWARD jumps to it after DOCKER-USER. DOCKER-FORWARD is not used, because the engine flushes it at each start, and 28.0.0 lacks it.
- * - A starting engine moves its rules in front of that jump, until the daemon notices. So that traffic between bridges continues meanwhile,
- *   the end of DOCKER-USER jumps to the chain too. Those jumps never match external clients, so that a rule which the user appends
- *   applies to them at once.
+ * - A starting engine moves its rules in front of that jump, until the daemon notices. To keep traffic between bridges flowing meanwhile,
+ * the end of DOCKER-USER also jumps to natswarm's chain. These jumps never match packets from external clients, so a rule that the user
+ * appends to DOCKER-USER applies to external clients at once.
  *
  * A `table` is the lines that `iptables -S` prints.
  */
 
-/** natswarm's chain. The DOCKER prefix makes a downgraded daemon restore it along with the jumps to it, which would otherwise fail. */
+/** natswarm's chain. With the DOCKER prefix, a downgraded daemon restores the chain too. Otherwise, restoring the jumps would fail. */
 const ownChain = 'DOCKER-NATSWARM';
 const ownJump = `-j ${ownChain}`;
 /** The jumps at the end of DOCKER-USER, for packets from natswarm's and the engine's bridges. `+` is iptables' wildcard. */

@@ -30,10 +30,11 @@ export interface NodeListener extends HeldPort {
   readonly node: Node;
 }
 
+/** Returns the routing mesh ports of a service's row in a network table. */
 export const meshPortsOf = (row: Parameters<typeof publishedPortsOf>[0]): readonly MeshPort[] =>
   publishedPortsOf(row).map((port) => ({ key: portKey(port), bind: port.bind ?? '' }));
 
-/** Returns the `wanted` ports that would become reachable at an address where the ports in `had` are not. */
+/** Returns the `wanted` ports that would be reachable at a new address: `had` lacks the port, or binds it to another single address. */
 export function newlyExposedPorts(
   wanted: readonly MeshPort[],
   had: readonly MeshPort[],
@@ -67,7 +68,7 @@ export const newMeshPorts = (view: View, changes: readonly Change[]): readonly M
   });
 
 /**
- * Returns the ports to check for listeners on a node. Those that its own tasks publish in host mode are left out, because the commands
+ * Returns the ports to check for listeners on a node. Ports that the node's tasks publish in host mode are left out, because the commands
  * already reject lasting conflicts between services.
  */
 export function portsToCheck(

@@ -23,9 +23,15 @@ export interface Resolved {
 const resultsMax = 1_000;
 
 /**
- * Resolves names on the networks of this node, from their tables. A container can resolve only names on its own networks. A name of two
- * services on one network resolves to both. Services and tasks have priority over users' containers with the same name, on all of
- * these networks, and hostnames of tasks come last. An update costs O(changed rows).
+ * Resolves DNS names on this node's networks, from the tables (rows of services and tasks) that the leader sends. A container, the
+ * "client", can resolve only names on its own networks. If two services on one network share a name, the name resolves to both services.
+ * Each of these lookups tries all of the client's networks, before the next lookup begins:
+ * - the name of the client's own service, in the special cases of `resolveOwn`;
+ * - the names of services and tasks;
+ * - the names of "attached" containers, which users have started outside of any service;
+ * - the hostnames of tasks.
+ *
+ * A task "serves" when clients may be sent to it. An update costs O(changed rows).
  */
 export class ClusterNames {
   readonly #networks = new Map<string, NetworkNames>();
@@ -133,7 +139,7 @@ export class ClusterNames {
 
 /**
  * Chooses among the results of the client's networks, because a service has different addresses on each. The first result with addresses
- * wins. Otherwise an empty one does, which means that the name exists.
+ * wins. If no result has addresses, an empty result is returned, which means that the name exists.
  */
 const firstServed = (found: readonly (Resolved | undefined)[]): Resolved | undefined =>
   found.find((one) => one !== undefined && one.addresses.length > 0) ??
@@ -200,7 +206,7 @@ class NetworkNames {
     if (row.kind === 'task' && row.hostname) drop(this.#hostnames, row.hostname, key);
     for (const name of namesOf(row)) drop(this.#nameIndexFor(row), name, key);
     const address = addressOf(row);
-    // Another row that came first may already have the address.
+    // The address may already belong to another row, which arrived before this removal.
     if (address !== undefined && this.#keysByAddress.get(address) === key)
       this.#keysByAddress.delete(address);
   }
@@ -230,7 +236,7 @@ class NetworkNames {
     const address = given.includes(':') && this.#overlay ? ipv4Of(this.#overlay, given) : given;
     const row = this.#rows.get(this.#keysByAddress.get(address ?? '') ?? '');
     if (row?.kind !== 'task' && row?.kind !== 'service') return undefined;
-    // a name that resolves to others is not a name of this container
+    // If the container's name resolves only to other containers or services, the reverse lookup must not return that name.
     if (isAttached(row) && !this.#leadsTo(row)) return undefined;
     return `${row.name}${this.#suffix}`;
   }
@@ -284,7 +290,7 @@ class NetworkNames {
     );
   }
 
-  /** Resolves to the serving tasks with this hostname. While none serves, it resolves to the others, like their own names. */
+  /** Resolves to the serving tasks with this hostname. While no such task serves, it resolves to all of them, as task names always do. */
   resolveHostname(name: string): Resolved | undefined {
     const keys = this.#hostnames.get(name) ?? this.#hostnames.get(this.#withoutSuffix(name) ?? '');
     if (keys === undefined) return undefined;
@@ -360,7 +366,7 @@ class NetworkNames {
     return starting.length > 0 ? starting : [row.virtualIp];
   }
 
-  /** Returns the addresses of the service's serving tasks, and for a member of its cluster also those of the starting ones. */
+  /** Returns the addresses of the service's serving tasks. A client of the same replicated database also gets the starting tasks. */
   #reachable(service: ServiceRow, quorum?: string): readonly string[] {
     const isPeer = isOfQuorum(service, quorum);
     return [...(this.#tasks.get(service.id) ?? [])].flatMap((key) => {

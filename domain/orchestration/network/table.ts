@@ -41,6 +41,7 @@ export const mayServe = (task: Task): boolean => passesChecks(task) && isWanted(
 export const isServingHere = (task: Task | undefined): boolean =>
   isLiveOnNode(task) && mayServe(task);
 
+/** Reports whether the task serves clients: it is assigned, passes its checks, should keep running, and its node accepts clients. */
 export const serves = (view: View, task: Task): boolean =>
   isServingHere(task) && takesClients(view.node(task.nodeId));
 
@@ -51,7 +52,10 @@ export function isLastResort(view: View, task: Task): boolean {
   return true;
 }
 
-/** Reports whether the task receives traffic. A last resort does so during its grace period, and later while its host is reachable. */
+/**
+ * Reports whether the task receives traffic: it serves, or it is a last resort. A last resort loses its traffic only when its grace period
+ * has ended and no probe reaches its host.
+ */
 function getsClients(view: View, task: Task): boolean {
   if (serves(view, task)) return true;
   const node = view.node(task.nodeId);
@@ -59,7 +63,7 @@ function getsClients(view: View, task: Task): boolean {
   return isLastResort(view, task);
 }
 
-/** Reports whether the task is a replicated database's member that is not healthy yet. Its peers must reach it so that it can become so. */
+/** Reports whether the task is a replicated database's member that is not healthy yet. To become healthy, it needs its peers' traffic. */
 const isStartingMember = (view: View, task: Task): boolean =>
   !passesChecks(task) &&
   isWanted(task.desired) &&
@@ -103,6 +107,7 @@ export function isInUse(view: View, networkId: string): boolean {
   return false;
 }
 
+/** Returns all rows of a network's table. For `nodesTableId`, it returns the separate table of all nodes. */
 export function tableOf(view: View, networkId: string): readonly TableRow[] {
   if (networkId === nodesTableId)
     return [...view.list('node')].flatMap((node) => peerRow(view, node) ?? []);

@@ -24,7 +24,7 @@ export function touchedRows(
   const touch: Touch = (networkId, kind, id) =>
     touched.getOrInsertComputed(networkId, () => new Set()).add(rowKey({ kind, id }));
   for (const change of applied) touchBy(change, view, touch);
-  // A task on a node that is down gets clients only while no other replica serves. So its row may change when another replica does.
+  // A task on a node that is down gets clients only while no other replica serves. So its row may change with any other replica's state.
   const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));
   for (const node of services.size > 0 ? view.list('node') : [])
     for (const task of takesClients(node) ? [] : view.tasksOfNode(node.id))
@@ -100,7 +100,7 @@ function touchService(
       touch(Target, 'service', service.id);
     if (ingress !== undefined) touch(ingress.id, 'service', service.id);
   }
-  // The rows of a replicated database's tasks show whether they are starting, so they change when the service joins or leaves one.
+  // Only the task rows of a replicated database have `isStarting`. So the rows change when the service joins or leaves such a database.
   if (isMemberSpec(before?.spec) === isMemberSpec(after?.spec)) return;
   for (const { id, addresses = [] } of view.tasksOfService((after ?? before)?.id ?? ''))
     for (const { networkId } of addresses) touch(networkId, 'task', id);

@@ -8,7 +8,7 @@ import { wireguardPort } from './swarm-ports.ts';
 
 /** Plans and evaluates the check that all nodes can reach each other through the WireGuard tunnel. */
 
-/** Marks a node that `node add` has paused, so that a later run resumes it, but no node that the user has paused. */
+/** Marks a node that `node add` has paused. A later run of the command resumes only marked nodes, never a node that the user paused. */
 export const uncheckedLabel = 'tunnel.unchecked';
 
 /** Why a node cannot encrypt, worded to follow the node's name, and the remedy. */
@@ -59,6 +59,7 @@ const problemOf = (view: View, id: string, { what, remedy }: Obstacle): TunnelPr
   Remedy: remedy,
 });
 
+/** Returns a problem for each node that cannot use the tunnel, as far as the stored state shows without probes. */
 export const unfitNodes = (view: View): readonly TunnelProblem[] =>
   [...view.list('node')].flatMap((node) => {
     const obstacle = obstacleOf(node);

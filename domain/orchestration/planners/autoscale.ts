@@ -38,7 +38,7 @@ export interface Demand {
 export const scaleEveryMs = 10_000;
 /** The custom metric counts as unavailable after this many samples without it. */
 export const loadErrorsMin = 3;
-/** A service grows when it needed more tasks for this long, ms, and shrinks when it needed fewer for that long. */
+/** A service grows after it has needed more tasks for `growAfterMs`, and shrinks after it has needed fewer tasks for `shrinkAfterMs`. */
 const growAfterMs = 30_000;
 const shrinkAfterMs = 300_000;
 /** Use above a target by less than this factor does not make a service grow. */
@@ -127,7 +127,7 @@ export const withDemand = (demands: readonly Demand[], next: Demand): readonly D
   next,
 ];
 
-/** Returns the demands of the last `ms`. Returns none if they do not reach back that far, or were unknown for half of the time. */
+/** Returns the demands of the last `ms`. The list is empty if the samples do not reach back that far, or half of them are missing. */
 function demandsCovering(demands: readonly Demand[], ms: number, now: number): readonly Demand[] {
   const first = demands[0];
   if (first === undefined || first.at > now - ms) return [];
@@ -155,8 +155,10 @@ export function replicasFor(
 }
 
 /**
- * Sets the number of a service's tasks. Services that are being updated, and those that a user has scaled to 0, stay as they are. One
- * with tasks that do not run does not grow, and neither does a single database.
+ * Returns the change that autoscales a service, if any.
+ * - A service stays as it is while its update runs or is paused, and while it is scaled to 0.
+ * - A service does not grow while some of its replicas do not run, except when it is below the rule's minimum.
+ * - A database that has only ever had one replica does not grow, because a second replica would lack or corrupt the data.
  */
 export function planScale(
   view: View,

@@ -17,6 +17,8 @@ import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
 
 // Canaries are the first tasks of an update. The other slots keep the previous spec until the update has passed its gates: the
 // pre-update job, the canaries' wait and the URL check (`gates.ts`).
+// A slot is one replica with its successive tasks. A service is "gated" until its update has passed the gates, and a "dirty" task is
+// outdated. The `builder` collects the plan: `note` records why something waits, and `wake` requests another plan at a given time.
 
 /** Returns how many slots may run the new spec before the gates have passed. */
 function canaryCountOf({ spec, updateProgress }: Service): number {
@@ -31,6 +33,7 @@ function canaryCountOf({ spec, updateProgress }: Service): number {
 const isNew = (builder: ServicePlanBuilder, task: Task): boolean =>
   task.specVersion > stableVersionOf(builder.service) && !builder.isDirty(task);
 
+/** Returns the slot's task that has the new spec and should run, if any. */
 export const canaryIn = (builder: ServicePlanBuilder, slot: Slot): Task | undefined =>
   slot.tasks.find((task) => isWanted(task.desired) && isNew(builder, task));
 
@@ -71,8 +74,11 @@ export function monitorCanaries(builder: ServicePlanBuilder): void {
 }
 
 /**
- * Returns those of the `outdated` slots that may be updated now: at first enough to become the canaries, then none while these are
- * tested, and finally all. It records when the gates have passed.
+ * Returns the `outdated` slots that may be updated now.
+ * - Without gates to pass, all outdated slots. While a gated update is not running, no slots.
+ * - While canaries are missing, enough slots to become the canaries.
+ * - While there is no canary to test, or the canaries' wait or the URL check has not passed, no slots.
+ * - Afterwards all outdated slots. The plan then also records that the gates have passed.
  */
 export function canariesFirst(
   builder: ServicePlanBuilder,
@@ -107,8 +113,8 @@ export function canariesFirst(
 }
 
 /**
- * Holds an update that has no canary to test. If the service has no tasks, the update is reset, and begins again when it has some. If
- * its tasks wait for their node, the update stays active, because after a reset it would begin again in every plan.
+ * Holds an update that has no canary to test. If the service has no tasks, the update is reset, and begins again once tasks exist. If the
+ * tasks wait for their node, the update stays active, because after a reset the update would begin again in every plan.
  */
 function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
   const { check: _, ...rest } = progress;
@@ -133,7 +139,7 @@ function haveCanariesPassed(
   for (const slot of canaries) {
     const task = canaryIn(builder, slot);
     const isUnderTest = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
-    // The wait restarts when a canary recovers. One that is not running and healthy makes it infinite.
+    // The wait restarts when a canary recovers. While a canary is not running and healthy, the wait has no end.
     const since = isUnderTest && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
     until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
   }
@@ -145,6 +151,7 @@ function haveCanariesPassed(
   return false;
 }
 
+/** Reports whether the service's update has a URL check that has yet to pass. */
 export const awaitsCheck = (service: Service): boolean =>
   isGated(service) &&
   service.updateProgress?.check?.passedAt === undefined &&

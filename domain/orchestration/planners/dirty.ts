@@ -9,10 +9,11 @@ import { withoutBackupLabels } from '../../spec/labels/mount.ts';
 import type { View } from '../../store/view.ts';
 import { isWanted, taskStateRank } from '../../common/task-state.ts';
 
-/** The parts in which a task's spec differs from its service's. */
+/** The parts in which a task's spec differs from its service's spec. */
 export interface SpecDifference {
   readonly placement: boolean;
   readonly registryAuth: boolean;
+  /** Anything else differs: the remaining task spec, the permissions in the service's labels, or the endpoint's mode and ports. */
   readonly rest: boolean;
 }
 
@@ -78,7 +79,7 @@ export class DirtyCheck {
     return difference.placement && !(node !== undefined && this.#fits(node));
   }
 
-  /** Reports whether the node meets the new constraints. A node with unreadable attributes does, so that it never evicts running tasks. */
+  /** Reports whether the node meets the new constraints. An unreadable node counts as meeting them, so that its tasks keep running. */
   #fits(node: Node): boolean {
     if (recordErrorOf(node) !== undefined) return true;
     this.#constraints ??= parseConstraints(

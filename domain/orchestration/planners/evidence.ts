@@ -22,7 +22,10 @@ import { retainedDonor } from '../volume-placement/takeover.ts';
 import { historyLimit } from './history.ts';
 import type { Plan } from './plan.ts';
 
-/** Adds a change to a service's plan if it deletes a task that should be kept. That change comes first, so any prefix is safe. */
+/**
+ * If the plan deletes a task that should be kept, this adds a change that stores the task as evidence. The added change comes first, so
+ * the evidence is not lost if only the beginning of the plan is written.
+ */
 export function withEvidence(view: View, service: Service, plan: Plan, { now }: Context): Plan {
   const deleted = new Set(
     plan.changes.flatMap((one) => (one.op === 'delete' && one.kind === 'task' ? one.id : [])),
@@ -66,7 +69,7 @@ function mayBeKept(view: View, task: Task, now: number): boolean {
   const isRecent = now < expiryOf(task);
   const hasHistory = historyLimit(view) > 1;
   const hasDiskSpace = node.lowDisk === undefined;
-  // A new task on its node would take over the outdated anonymous volumes of its container.
+  // A "donor" is a task whose anonymous volumes a new task on the same node takes over. A kept donor would pass on outdated data.
   const isDonor = retainedDonor(view, service, [task]) !== undefined;
   return isRecent && hasHistory && hasDiskSpace && !isDonor;
 }
@@ -98,7 +101,7 @@ function seriesOf(task: Task | undefined): NonNullable<Task['exits']> {
   return exits.slice(Math.max(0, start));
 }
 
-/** Reports whether the task is the first failure of its series. A crash counts even after rejected tasks, because those have no log. */
+/** Reports whether the task is the first failure of its series. A crash counts even after rejected tasks, which have no log. */
 function isFirstFailure(task: Task): boolean {
   const earlier = seriesOf(task).slice(0, -1);
   return !earlier.some(({ state }) => state === 'failed' || state === task.status.state);

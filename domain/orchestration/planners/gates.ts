@@ -1,5 +1,6 @@
 // Gates are what an update waits for before it reaches all slots: a pre-update job, canaries and a check. Until they have passed,
-// `previousSpec` remains the last version that passed its own, whatever other updates arrive.
+// `previousSpec` remains the last spec that passed its own gates, even if further updates arrive. A service is "gated" while its present
+// spec has yet to pass. It is "rolling out" while an update with gates runs or is paused, which includes the time after the gates passed.
 
 import { withNewerAuth } from '../images/credentials.ts';
 import { isJob } from '../../model/mode.ts';
@@ -32,7 +33,7 @@ export function isGated({ spec, updateStatus, updateProgress, moving }: Service)
 export const stableVersionOf = ({ updateProgress, specVersion }: Service): number =>
   updateProgress?.stableVersion ?? specVersion - 1;
 
-/** Returns the template for those tasks of a gated service that are not canaries, which is that of the previous spec. */
+/** Returns the task template of the previous spec. While a service is gated, all tasks except the canaries are created from it. */
 export const stableTemplateOf = (service: Service): Template | undefined =>
   service.previousSpec &&
   templateFrom({ ...service, spec: service.previousSpec, specVersion: stableVersionOf(service) });
@@ -51,8 +52,10 @@ const isRollingOut = (service: Service): boolean =>
   (isActive(service) || isPaused(service));
 
 /**
- * Returns the service fields that an update to `spec` sets. `previousSpec` stays if the present spec has not passed its gates, or if
- * the update only continues a rollout. Such an update, like a return to the previous spec, does not pass the gates again.
+ * Returns the service fields that an update to `spec` sets.
+ * - Normally, the present spec becomes `previousSpec`.
+ * - The old `previousSpec` stays if the present spec has not passed its gates, or if the update only continues a rollout (not a rollback).
+ * - The gates count as passed if the update only continues a rollout, or returns to the previous spec.
  */
 export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;

@@ -74,8 +74,8 @@ const isPaused = ({ spec }: Node): boolean => spec.Availability === 'pause';
 
 /**
  * Returns a predicate for the nodes on which the HTTPS proxy should not run. A proxy on a node without WireGuard cannot reach the
- * sites on encrypted networks, so the routing mesh should send visitors to the other proxies. Such a proxy runs only while no other
- * node can have one, and until that one runs.
+ * sites on encrypted networks, so the routing mesh should send visitors to the other proxies. A node without WireGuard gets a new proxy
+ * only if no node with WireGuard can get a proxy. Its existing proxy stays until a proxy runs on a node with WireGuard.
  */
 function unneededProxyNodes(
   { view, service, slots }: ServicePlanBuilder,
@@ -104,7 +104,10 @@ function keepUnreadableNode(builder: ServicePlanBuilder, node: Node): void {
   keepOneTask(builder, node);
 }
 
-/** Stops the tasks that are lost, and finishes a start-first step that had begun, so that only one task remains. */
+/**
+ * Handles the slot of a node that gets no new task. A task whose grace period on a down node has ended is stopped, unless something holds
+ * it there (`hold.ts`). If a start-first update's new task already runs, the older tasks are stopped, so that only one task remains.
+ */
 function keepOneTask(builder: ServicePlanBuilder, node: Node): void {
   const slot = builder.slots.get(node.id);
   if (slot === undefined) return;

@@ -50,8 +50,12 @@ export const protectsData = (hold: Hold | undefined): boolean =>
 const fitCheckMs = 5_000;
 
 /**
- * Returns why and until when a task stays on a node that is down, or undefined if it may be replaced.
- * @param places shared by the tasks of one plan, so that they do not count on the same capacity
+ * Returns why and until when a task stays on a node that is down, or undefined if it may be replaced. The first rule that applies decides:
+ * - During its grace period, the task stays.
+ * - Afterwards, a drained node keeps no task.
+ * - A global service's task stays while it has not ended, and `onlyNodeHold` applies.
+ * - Any other task stays if it may still write to shared storage, if its data is on the node, or if no other node can run it.
+ * @param places Shared by the tasks of one plan. This call may claim capacity in it, so that two successors never count on the same place.
  */
 export function holdOf(
   view: View,
@@ -94,7 +98,7 @@ export function longGraceText(view: View, task: Task): string | undefined {
   return `node ${hostOfNode(view, node.id)} is down; the task may not be running, but ${outageGraceLabel} keeps it there at least until ${new Date(until).toJSON()}`;
 }
 
-/** Returns a deploy's warning about an up-to-date task that is kept on a node that is down. The deploy replaces outdated ones. */
+/** Returns a deploy's warning about an up-to-date task that is kept on a node that is down. Outdated tasks are replaced by the deploy. */
 export function keptTaskWarning(view: View, service: Service): string | undefined {
   const check = new DirtyCheck(service);
   for (const task of view.tasksOfService(service.id)) {
@@ -147,7 +151,7 @@ function holdsUpUpdate(service: Service, node: Node, task: Task): boolean {
   );
 }
 
-/** Reports whether an update or a deploy waits for this job. A job with its own grace label does not count, and may delay them long. */
+/** Reports whether an update or a deploy waits for this job. A job with its own grace label is exempt, and may cause a long wait. */
 const isAwaitedJob = (view: View, job: Service): boolean =>
   isJob(job) &&
   // Only one-off jobs have a digest, and nothing waits for those.
@@ -179,8 +183,8 @@ function volumeHold(view: View, node: Node, task: Task, main: Task, now: number)
 }
 
 /**
- * Returns a hold if no other node can run the task, so that a replacement could only wait for this node. Jobs get none, because they
- * need an outcome. Neither do the tasks of a node that has left the swarm, because it has no containers.
+ * Returns a hold if no other node can run the task, so that a replacement could only wait for this node. A job's task gets no such hold,
+ * because a job needs an outcome. A task on a node that has left the swarm gets no hold either, because that node has no containers.
  */
 function onlyNodeHold(
   view: View,

@@ -13,7 +13,7 @@ import { isActive, rolloutOf } from './update-state.ts';
 
 /** How long an update waits before it runs the job, ms. `docker stack deploy` may change the job a moment after the service. */
 const settleMs = 2_000;
-/** How often a running job is polled, ms. Its changes wake only its own plan, not that of the waiting service. */
+/** How often a running job is polled, ms. The job's changes trigger only the job's own plan, and not the waiting service's plan. */
 const pollEveryMs = 1_000;
 
 /** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
@@ -61,7 +61,7 @@ function isBegun({ service }: ServicePlanBuilder, job: Service): boolean {
   return begun !== undefined && (begun.id !== job.id || jobRunOf(job) >= begun.run);
 }
 
-/** Runs the job again. A run that is already in progress may belong to the same deploy, so the update waits for that one instead. */
+/** Runs the job again, and records the run in the update. A run in progress may belong to the same deploy, so it is recorded instead. */
 function begin(builder: ServicePlanBuilder, job: Service): void {
   const { service, now } = builder;
   const { updateProgress: progress } = service;

@@ -19,10 +19,10 @@ import { completionOf, isIdle, newestOf } from '../replicas/slot.ts';
 
 type Verdict = Omit<JobEnd, 'run' | 'at'>;
 
-/** Returns when a finished job is removed, ms, or `Infinity` if it is not. */
+/** Returns when a finished job is removed, ms, or `Infinity` if the job is kept or has not finished. */
 export function expiryOf(job: Service): number {
   const end = jobEndOf(job);
-  // Scheduled jobs and those of a stack file are never removed. A `jobDigest` marks a one-off job, which no stack file has.
+  // Scheduled jobs and the jobs of a stack file are never removed. A `jobDigest` marks a one-off job, which is never part of a stack file.
   if (end === undefined || removalObstacle(job.spec, job.jobDigest !== undefined)) return Infinity;
   return end.at + (jobDurationIn(job.spec.Labels, 'retain') ?? Infinity);
 }
@@ -67,6 +67,7 @@ function causeFor(
   return `${summary}${reason ? ` (${reason})` : ''}; see "docker service ps --no-trunc ${shellWord(spec.Name)}"`;
 }
 
+/** Returns the outcome to record for a job that a user cancels: `failed` if a task may have run, and otherwise `not-started`. */
 export function cancellationOf(view: View, job: Service, at: number): JobEnd {
   const outcome = mayAnyHaveRun(tasksOfRun(view, job)) ? 'failed' : 'not-started';
   return { run: jobRunOf(job), at, outcome, cause: 'cancelled', isCancelled: true };
@@ -91,7 +92,7 @@ function verdictOfTasks(builder: ServicePlanBuilder): Verdict | undefined {
   return hasOtherRun ? { ...first, outcome: 'failed' } : first;
 }
 
-/** Reports whether a task may have run. A short task may never be reported as running, so only a start failure proves that it did not. */
+/** Reports whether a task may have run. A short task may never be reported as running, so only a start failure rules out a run. */
 const mayHaveRun = ({ nodeId, runningAt, status }: Task): boolean =>
   nodeId !== '' && (runningAt !== undefined || !isStartFailure(status));
 

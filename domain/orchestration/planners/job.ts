@@ -48,7 +48,10 @@ function leaveQueue(builder: ServicePlanBuilder): boolean {
   return isNext;
 }
 
-/** Marks a dispatched job as finished, so that the next one may start, once its containers have stopped, are overdue or are unreachable. */
+/**
+ * Marks a dispatched job that has an outcome as finished, so that the next job in the queue may start. It first waits until the job's
+ * containers have stopped, but not beyond their stop timeout, and not for nodes that are down.
+ */
 function releaseQueuePlace(builder: ServicePlanBuilder): void {
   const { dispatch, spec } = builder.service;
   const end = jobEndOf(builder.service);
@@ -77,7 +80,7 @@ function advanceRun(builder: ServicePlanBuilder): void {
   for (const slot of builder.slots.values()) stopRedundantTasks(builder, slot);
 }
 
-/** Begins a scheduled run that is due. Returns whether it did; the next plan continues with it. */
+/** Begins a scheduled run that is due, and returns whether a run has begun. The next plan creates the run's tasks. */
 function followSchedule(builder: ServicePlanBuilder): boolean {
   const { service, now } = builder;
   const schedule = scheduleOf(service.spec);
@@ -87,7 +90,7 @@ function followSchedule(builder: ServicePlanBuilder): boolean {
     builder.wakeByWall(nextRunAt);
     return false;
   }
-  // While the last run continues, `skip` drops the due run by having the next time computed. Otherwise the due run waits for its end.
+  // The previous run is still in progress. `skip` drops the due run: clearing `nextRunAt` has the next time computed. Otherwise, it waits.
   if (schedule.overlap !== 'replace' && isRunInProgress(builder)) {
     if (schedule.overlap === 'skip') builder.patchService({ nextRunAt: undefined });
     return false;

@@ -26,9 +26,14 @@ interface AwaitedMember extends QuorumMember {
 }
 
 /**
- * Returns those of the `waiting` slots that may be updated now: all that do not run, or else one whose peers are all up. An unhealthy
- * member does not wait for other unhealthy ones, because the update may be their repair. If it is only restarted, it does not wait for
- * dead ones either, because its node would restart it within minutes anyway.
+ * Returns the `waiting` slots (members) that may be updated now. The first rule that finds a slot decides:
+ * - All members that do not run. If the new version fails on some member, only the stopped members that need a repair.
+ * - One member whose peers are all up.
+ * - One unhealthy member, if all awaited members are unhealthy and the new version is not failing. The update may be their repair.
+ * - One unhealthy member that the update only restarts, if all awaited members are unhealthy or dead. The member's node would restart
+ * it within minutes anyway.
+ *
+ * If no slot may be updated, the plan records the reason, and when to check again.
  * Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
  * @param slots all slots of the service
  */
@@ -84,7 +89,7 @@ const isUnhealthy = ({ view, now }: ServicePlanBuilder, member: QuorumMember): b
 const isDead = ({ health, isRoutine }: AwaitedMember): boolean =>
   !isRoutine && ['down', 'ended', 'restart-loop', 'unknown'].includes(health.state);
 
-/** Returns the member with the reason why an update waits for it, or undefined if the update does not. */
+/** Returns the member with the reason (`absence`) why an update waits for it, or undefined if the update need not wait for it. */
 function awaitedMember(
   builder: ServicePlanBuilder,
   member: QuorumMember,
@@ -93,7 +98,7 @@ function awaitedMember(
   const { slot, nodeId } = member;
   if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
   const task = currentIn(slot) as Task;
-  // A member with data is about to stop with its node. The reboot waits for moves, so they must not wait for it.
+  // A member with local data is about to stop with its rebooting node. A reboot waits for task moves, so a move must not wait for a reboot.
   if (
     isRebooting(view.node(nodeId)) &&
     hasAffinity(view, task) &&
@@ -117,7 +122,7 @@ function isComingUp({ view, now }: ServicePlanBuilder, member: QuorumMember): bo
   return health.state === 'down' && !hasFailed && now - startedAt < limits.memberWaitMs;
 }
 
-/** Explains why a member that is up cannot be relied on yet. */
+/** Explains why a member that is up cannot be relied on yet. It may request another plan for the end of the member's monitor period. */
 function probationOf(
   builder: ServicePlanBuilder,
   member: QuorumMember,

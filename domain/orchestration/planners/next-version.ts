@@ -58,7 +58,7 @@ export const isSameApartFromCount = (spec: ServiceSpec, other: ServiceSpec): boo
 /**
  * Reports whether an update only changes `presentRunLabels`, and so adjusts the job's present run instead of starting a new one.
  * As in Swarm, the job still runs again if nothing has changed, or if it belongs to a stack, whose deploy expects that. A one-off job,
- * which has a `jobDigest`, does not.
+ * which has a `jobDigest`, keeps its run even in these two cases.
  */
 export function keepsRun(job: Service, spec: ServiceSpec): boolean {
   const isRepeat = stackOf(spec.Labels) !== undefined || sameData(spec.Labels, job.spec.Labels);
@@ -78,7 +78,7 @@ export function keepsRun(job: Service, spec: ServiceSpec): boolean {
 /**
  * Returns the service fields that decide whether a new spec starts a run of a job. A job runs when it is created or changed. One with
  * a schedule runs only at its times, or with `--force`. A template never runs.
- * `runVersion` is the spec version with which the present run began. 0 means no run, and without it each new version is a run.
+ * `runVersion` is the spec version with which the present run began, or 0 for no run. If it is absent, each new spec version is a run.
  * @param before the present service; undefined for a new one
  */
 export function runFields(spec: ServiceSpec, before: Service | undefined, now: number) {
@@ -129,5 +129,6 @@ export const withFields = (service: Service, fields: ServiceFields, now: number)
   },
 });
 
+/** Returns the change that updates the service to a new spec. */
 export const withSpec = (service: Service, spec: ServiceSpec, now: number): Change =>
   withFields(service, updatedTo(service, spec), now);

@@ -67,7 +67,7 @@ function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Pla
   return { changes: [patchNode(node.id, absentFields({ ...absence, lost }, next))], wakeAt: next };
 }
 
-/** Plans for a node without a running grace period: orphans the tasks of one that is down for long, and checks those of an active one. */
+/** Plans for a node without a running grace period. A node that is down for long has its tasks orphaned. An active node is `enforce`d. */
 function planWithoutGrace(view: View, node: Node, ctx: Context): Plan {
   const nodeId = node.id;
   if (node.status.state === 'down') {
@@ -119,6 +119,7 @@ function enforce(view: View, node: Node, ctx: Context): Plan {
   return { ...bounded(ctx, changes), reasons: [reason] };
 }
 
+/** Returns the change that marks a task as rejected. `enforcer` names the check in Swarm's message, such as `constraint`. */
 export function rejection({ id, status }: Task, enforcer: string, err: string, at: number): Change {
   const message = `task rejected by ${enforcer} enforcer`;
   return patchOf('task', id, { status: { ...status, state: 'rejected', at, message, err } });
@@ -143,9 +144,12 @@ function admitTask(
 }
 
 /**
- * Returns the placement that applies to a task. That is its own, or its service's if only the placement has changed since, because
- * such tasks are not updated while their node fits. During an update, the update replaces those that do not fit. Tasks of global
- * services have none here: the service plan stops them, which does not count as a failure.
+ * Returns the placement (constraints) that the task's node must meet.
+ * - A global service's task has no placement here: the service's plan stops such a task, which does not count as a failure.
+ * - During an update, the task's own placement applies, because the update replaces the tasks that no longer fit.
+ * - If only the placement has changed since the task was created, the service's placement applies. No update replaces such a task while
+ * its node fits.
+ * - Otherwise, the task's own placement applies.
  */
 function placementFor(view: View, task: Task): Placement | undefined {
   const service: Service | undefined = view.service(task.serviceId);

@@ -8,8 +8,8 @@ import { rejection } from './plan-node.ts';
 
 /**
  * Plans where a CSI volume is published (attached): only on the nodes whose tasks use it. A volume of scope `single` leaves its
- * node completely before it comes to another one. Tasks of a drained volume are rejected, as in Swarm. A plan on its own result
- * changes nothing.
+ * node completely before it comes to another node. Tasks of a drained volume are rejected, as in Swarm. The plan is idempotent: planning
+ * again after its changes were applied changes nothing.
  */
 export function planVolume(view: View, id: string, now: number): readonly Change[] {
   const volume = view.get('volume', id);
@@ -78,7 +78,7 @@ function nextPublication(
   if (state === 'pending-node-unpublish') return publication;
   if (state === 'published')
     return isUsed ? publication : withPublishState(publication, 'pending-node-unpublish');
-  // the controller may have begun to attach it, to the node that the plugin knew by that ID
+  // The state is `pending-publish`. The controller may have begun to attach the volume under the old plugin node ID, so it must unpublish.
   const hasPluginNodeChanged = pluginNode !== undefined && pluginNode !== publication.pluginNode;
   return !isUsed || hasPluginNodeChanged
     ? withPublishState(publication, 'pending-controller-unpublish')

@@ -23,6 +23,10 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { writerWaitIn, writerWaitOf } from './sole-writer.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
+// Restarts and replaces the tasks of a slot, which is one replica with its successive tasks. A "wanted" task is a task whose desired state
+// is not to stop. A "dirty" task is outdated, so an update must replace it. A task "ended itself" if it exited or was rejected, as opposed
+// to being stopped by a manager or an outage. The `builder` collects the changes; `note` records a wait, and `wake` requests another plan.
+
 const nsPerMs = 1e6;
 
 /** Why a wanted task needs a replacement: it ended, or it lost its node or its place there. */
@@ -74,7 +78,12 @@ export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
 
 /**
  * Ensures that a slot has one wanted task that can run, as far as the restart policy allows. During a start-first update it
- * has two, because the old task stays until the new one runs; only the new one is restarted then.
+ * has two, because the old task stays until the new task runs; only the new task is restarted then.
+ * - With no wanted task, `revive` restarts the slot's last task.
+ * - With only a working old task, `retry` restarts the update's failed new task, if there is such a task.
+ * - With only a broken old task, that task is replaced.
+ * - With a current task, a broken old task is stopped. A broken current task is replaced, or only stopped if the update is paused and the
+ * old task still works.
  */
 export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
   for (const task of wantedOf(slot)) markStranded(builder, slot, task);
@@ -103,7 +112,7 @@ export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
   else replace(builder, slot, current);
 }
 
-/** Keeps the best of several tasks, which a plan cut short by a crash can leave behind. */
+/** Returns the best of the tasks, and shuts the other tasks down. A plan that a crash has cut short can leave several tasks behind. */
 function retainBest(
   builder: ServicePlanBuilder,
   slot: Slot,
@@ -181,7 +190,10 @@ function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolea
   return ends.length <= MaxAttempts;
 }
 
-/** Creates the successor of `last` in its slot. */
+/**
+ * Creates the successor of `last` in its slot. The successor gets the service's present spec, unless `oldTemplate` keeps it on an older
+ * spec. It inherits the restart count and the recent exits as long as its version stays the same.
+ */
 function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   const { service, now } = builder;
   const oldTemplate = oldTemplateAfter(builder, slot, last);
@@ -210,7 +222,10 @@ function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
   builder.create(slot, extras, oldTemplate);
 }
 
-/** Returns the template for the successor of `last` if that must not get the present spec, or undefined otherwise. */
+/**
+ * Returns an older template for the successor of `last`, or undefined if the successor gets the present spec. An older template applies to
+ * a database member whose update is paused or failing, and to a slot that must wait for the update's gates, such as canaries.
+ */
 const oldTemplateAfter = (
   builder: ServicePlanBuilder,
   slot: Slot,

@@ -30,6 +30,7 @@ type TaskChange =
 
 /**
  * A working copy of one service, which the steps of a plan change in turn. Several changes of one object are merged into one.
+ * `slots` has the service's tasks by replica, and shows the plan's changes at once. `view` is the stored state, without these changes.
  */
 export class ServicePlanBuilder {
   readonly view: View;
@@ -105,7 +106,7 @@ export class ServicePlanBuilder {
     return isJob({ spec }) && scheduleOf(spec) === undefined && !this.isDirty(task);
   }
 
-  /** Since when a task has waited without success for a node or an address, ms; infinity if none does. */
+  /** Since when a task has waited without success for a node or an address, ms; infinity if no task waits. Cached on first use. */
   get stuckSince(): number {
     if (this.#stuckSince !== undefined) return this.#stuckSince;
     let since = Number.POSITIVE_INFINITY;
@@ -117,6 +118,7 @@ export class ServicePlanBuilder {
     return since;
   }
 
+  /** Returns the slot with this key, and adds an empty slot if the key is new. */
   slot(key: SlotKey): Slot {
     return this.slots.getOrInsertComputed(key, () => ({ key, tasks: [] }));
   }
@@ -136,7 +138,7 @@ export class ServicePlanBuilder {
     this.#reasons.add(reason, count);
   }
 
-  /** Adds a `newTask` to the slot. */
+  /** Creates a task in the slot, from `template` or else from the service's present spec. */
   create(slot: Slot, extras: TaskExtras, template?: Template): Task {
     // A successor may have to wait for the rebooting node with its data, and may inherit the resources reserved for its predecessor.
     const awaitedNodeId = nodeToAwait(this.view, this.#service, slot.tasks.at(-1));

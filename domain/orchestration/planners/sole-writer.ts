@@ -2,7 +2,7 @@
  * A container keeps running when its daemon is killed or stopped. If it is a service's only replica and writes to shared storage, a
  * successor on another node would be a second writer. So the task is probed over its networks from other tasks, and these rules apply:
  *
- * - The task stays, and no successor starts, until the probes have failed. So a new leader or a short grace period cannot outrun them.
+ * - The task stays, and no successor starts, until the probes have failed. Even a new leader or a short grace period waits for the probes.
  * - A task that has responded in this outage counts as stopped only after it has been silent for the default grace period.
  * - Such a task keeps its slot's successors waiting even if the service is scaled meanwhile.
  * - A probe that could not run is no evidence against the task.
@@ -120,7 +120,7 @@ export function writerWaitOf(view: View, task: Task): Reason | undefined {
   return { kind: 'sole-writer', node: hostOfNode(view, task.nodeId) };
 }
 
-/** Returns why no task of the slot may start: an old one that cannot be stopped may still write. This wait has no time limit. */
+/** Returns why no task of the slot may start: an old task that cannot be stopped may still write. This wait has no time limit. */
 export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
   tasks
     .filter(isStopping)
@@ -142,7 +142,7 @@ const probesPerWriter = 2;
 
 /**
  * Returns the probes of a writer, each from another node. Only tasks that ran before the outage send them, because a node without its
- * daemon learns no route to later ones.
+ * daemon learns no route to tasks that started later, and so the writer could not reply to them.
  */
 export function writerProbes(view: View, writer: Task): readonly TaskProbe[] {
   const since = downSince(view.node(writer.nodeId)) ?? 0;

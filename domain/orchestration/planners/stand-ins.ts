@@ -1,14 +1,14 @@
 /*
- * A service with local data scales down to its lowest slots. If one of those is not healthy, that would remove the replicas that work.
+ * A service with local data scales down to its lowest slots (replicas). If a low slot is unhealthy, that would remove the working replicas.
  * So a higher slot stays as a stand-in. The rules:
  *
- * 1. Each lower slot that is not healthy has one stand-in, until it is. The healthiest of the higher slots stay.
+ * 1. Each unhealthy lower slot has one stand-in, until the lower slot is healthy. The healthiest of the higher slots stay.
  * 2. A stand-in is restarted and updated like any other replica.
  * 3. A higher slot that has never run stands in for nothing.
  * 4. An outdated slot leaves if only its own resources keep the update's new task from starting.
- * 5. A writer that is held on a node without its daemon needs none, because it still runs.
+ * 5. A lower slot needs no stand-in if its task still runs and writes on a node whose daemon is down (`sole-writer.ts`).
  *
- * Nothing marks a stand-in, so any leader derives the same ones from the tasks.
+ * Nothing marks a stand-in, so any leader derives the same stand-ins from the tasks.
  */
 import type { Task } from '../../model/objects.ts';
 import { isWaiting } from '../../model/task-phase.ts';

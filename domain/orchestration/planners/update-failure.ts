@@ -12,8 +12,8 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { isActive, isRollback, type Rollout, rolloutOf, updateVersionOf } from './update-state.ts';
 
 /**
- * Counts tasks of this update that ended too early, and pauses or rolls back when there are too many. Each is counted once,
- * because the same change also stops it. Returns false if there are more than fit into one plan.
+ * Counts tasks of this update that ended too early, and pauses or rolls back when there are too many. Each task is counted only once,
+ * because the same plan also shuts it down. Returns false if more tasks have failed than fit into one plan.
  */
 export function countUpdateFailures(builder: ServicePlanBuilder): boolean {
   const { service } = builder;
@@ -97,13 +97,17 @@ const withStatus = (service: Service, state: UpdateState, message: string, now: 
   updateStatus: { state, message, startedAt: service.updateStatus?.startedAt ?? now },
 });
 
+/** Sets the service's update status in the plan, and keeps the update's start time. */
 export function setStatus(builder: ServicePlanBuilder, state: UpdateState, message: string): void {
   builder.patchService(withStatus(builder.service, state, message, builder.now));
 }
 
-/** Returns the message of a completed rollback. One that found nothing to replace ends at once, so it keeps the message with its cause. */
+/**
+ * Returns the message of a completed rollback. An automatic rollback that found nothing to replace ends at once. It keeps its present
+ * message, because users would otherwise never see the cause.
+ */
 export function rollbackMessage({ updateStatus, updateProgress, previousSpec }: Service): string {
-  // Only an automatic rollback has a cause. One that a client has requested keeps the spec that it leaves as `previousSpec`.
+  // Only an automatic rollback has a cause. It clears `previousSpec`, whereas a requested rollback stores the abandoned spec there.
   const hasCause = updateProgress === undefined && previousSpec === undefined;
   return (hasCause && updateStatus?.message) || 'rollback completed';
 }

@@ -54,9 +54,10 @@ export const mayOverlap = (view: View, service: Service): boolean =>
   !isMemberSpec(service.spec) && exclusiveDataOf(view, service) === undefined;
 
 /**
- * Returns the `UpdateConfig` whose order a release's rollback uses if there is no `RollbackConfig`, so that it loses no more requests
- * than the deploy did. Docker's own rollbacks keep Swarm's default. So does a rollback from a version without start-first, which may
- * not tolerate a second task beside it.
+ * Returns the `UpdateConfig` whose order applies to a release's rollback if there is no `RollbackConfig`. With the deploy's order, the
+ * rollback loses no more requests than the deploy. Returns undefined, which means Swarm's default of stop-first, in two cases:
+ * - The rollback is Docker's own, and not a release's (`restoredVersion` marks the version that a release's rollback has created).
+ * - The version being left did not use start-first, so it may not tolerate a second task beside it.
  */
 function orderOfRelease({ spec, previousSpec = spec, restoredVersion, specVersion }: Service) {
   const isTolerated = previousSpec.UpdateConfig?.Order === 'start-first';

@@ -27,6 +27,9 @@ import { hasFailedForGood, isStepPending, nodeWaitOf, ranAt, stepOf } from './up
  *
  * A "step" is the task that an update has created in a slot. A "steady" slot has one task that needs no restart or update. "Gates" are the
  * pre-update job, the canaries and the URL check, which must pass before the other slots are updated.
+ * A slot is one replica with its successive tasks. A "dirty" task is outdated, and a "wanted" task has not been told to stop.
+ * A slot is "halfway" if it has both a new and an old wanted task. It was "left halfway" if an earlier update created that new task, and
+ * its step is "begun" if that task has yet to run. A slot is "due" until it has a step, and "busy" until the step and its delay are over.
  */
 
 /** Starts the update that a new spec requires. The command that set the spec has cleared the status. */
@@ -50,6 +53,10 @@ export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[])
 
 /**
  * Updates the next slots, as parallelism and delay allow, and completes the update after the last one.
+ * - First, steps in progress are finished, even if the update is paused. A paused update does nothing more.
+ * - `isOpen` means that the registry, the update window and the pre-update job allow new steps. The canaries then limit the fresh slots.
+ * - The waiting slots are updated, begun slots first, as far as parallelism or a replicated database's rule allows.
+ * - If no slot waits, the update is stopped if it is stuck, and otherwise completed after the monitor period.
  * @param unsteadySlots the slots that are not steady
  */
 export function advanceUpdate(
@@ -95,7 +102,10 @@ export function advanceUpdate(
     completeInTime(builder, slots, rollout);
 }
 
-/** Stops an update that tolerates failures but can never end: a canary has failed for good, or the successor of an old task that still runs. */
+/**
+ * Stops an update that tolerates failures but can never end, and returns whether it was stopped. That happens if a new task has failed and
+ * will not be restarted, and either it is a canary, or the slot's old task is still running.
+ */
 function stopIfStuck(
   builder: ServicePlanBuilder,
   slots: readonly Slot[],
@@ -111,7 +121,10 @@ function stopIfStuck(
   return true;
 }
 
-/** Reports whether the registry, the update window and the pre-update job allow updating more slots. Rollbacks ignore windows. */
+/**
+ * Reports whether the registry, the update window and the pre-update job allow updating more slots. Rollbacks ignore windows.
+ * It also starts the pre-update job when that is due, and records in the plan why `count` slots wait.
+ */
 function mayTakeMore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, wallNow: now } = builder;
   if (awaitsRegistry(builder, count)) return false;
@@ -210,7 +223,7 @@ function stopOldTask(builder: ServicePlanBuilder, slot: Slot, current: Task): vo
 /** Returns when a step ended, which is when its task began to run or failed. */
 const doneAt = (task: Task): number => ranAt(task) ?? task.meta.updatedAt;
 
-/** Reports whether the slot is being updated, or the delay after its update is not over. */
+/** Reports whether the slot is being updated, or the delay after its update is not over. It requests another plan for the delay's end. */
 function isBusy(builder: ServicePlanBuilder, slot: Slot, { delayMs }: Rollout): boolean {
   const step = stepOf(builder, slot);
   if (step === undefined) return false;
@@ -233,7 +246,7 @@ function completeInTime(
   if (isGated(builder.service)) return;
   const hasSteps = builder.service.updateProgress !== undefined;
   const steps = hasSteps ? slots.flatMap((slot) => stepOf(builder, slot) ?? []) : [];
-  // A task holds up the end if it is outdated, or has yet to run for the first time. One that is being restarted does not.
+  // A task holds up the end if it is outdated, or has yet to run for the first time. A restart's pending task does not hold up the end.
   const holdsUpEnd = (task: Task): boolean =>
     builder.isDirty(task) || (hasSteps && isStepPending(task) && task.restarts === undefined);
   if (steps.some(isStepPending)) return builder.note({ kind: 'update-starting' });

@@ -50,6 +50,7 @@ export function stepsToBegin(
   });
 }
 
+/** Reports whether this step is still to be done for the volume. */
 export const isDue = (volume: ClusterVolume, step: VolumeStep): boolean =>
   stepsOf(volume).some((one) => isSameStep(one, step));
 
@@ -70,7 +71,7 @@ export function stepDone(
 ): readonly Change[] {
   const volume = view.get('volume', id);
   if (volume === undefined) return [];
-  // a volume that was removed meanwhile, and exists now, has to be deleted
+  // A finished `create` is recorded even if a user has removed the volume meanwhile, because the plugin's volume must then be deleted.
   const isCreated = step.do === 'create' && volume.info === undefined;
   if (!isCreated && !isDue(volume, step)) return [];
   if (step.do === 'remove' && info === undefined) return [{ op: 'delete', kind: 'volume', id }];

@@ -10,6 +10,10 @@ import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 
 // Derives a replica's health from the recent exits in its slot. Each task passes these exits on to its successor, because the task
 // history may be too short to show them.
+// A slot is one replica with its successive tasks. Three functions return exits:
+// - `exitsAfter(task)`: the exits that the task has inherited, plus the task's own exit.
+// - `exitsPassedOn(task)`: what the task's successor inherits. That is `exitsAfter`, or an empty list if the task ran long enough.
+// - `exitsIn(slot)`: `exitsAfter` for the task that represents the slot now.
 
 const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   compact({
@@ -20,14 +24,17 @@ const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
     reason: status.reason,
   });
 
-/** Returns the last exits of the task's slot, ending with its own if it has ended by itself. */
+/** Returns the last exits of the task's slot. The task's own exit comes last, if the task ended by itself rather than being stopped. */
 export function exitsAfter(task: Task): readonly TaskExit[] {
   const { exits = [], spec, run } = task;
   if (!endedItself(task)) return exits;
   return withExit(exits, exitOf(task), { delayMs: restartDelayMs(spec), isJob: run !== undefined });
 }
 
-/** Returns the exits that a task's successor inherits. A reboot or a lost node does not revive a restart loop that the task outlived. */
+/**
+ * Returns the exits that a task's successor inherits. If the task was stopped, for example by a reboot or a lost node, after running long
+ * enough to end a restart loop, the list is empty. So the old restart loop does not come back with the successor.
+ */
 export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'] {
   const { exits, runningAt, status, meta, nodeId } = task;
   if (endedItself(task)) return exitsAfter(task);
@@ -37,7 +44,10 @@ export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'
   return outlives(ranUntil - runningAt, exits) ? [] : exits;
 }
 
-/** Returns the task that represents the slot. While the old task serves, a failed successor that was given up does not. */
+/**
+ * Returns the task that represents the slot: the newest task that should run, or else the newest task. So if a start-first update's new
+ * task has failed and was given up, the old task that still serves represents the slot.
+ */
 export const currentIn = (slot: Slot): Task | undefined => wantedOf(slot).at(-1) ?? newestOf(slot);
 
 /** Returns the last exits of the slot's present spec, the oldest first. */
@@ -45,7 +55,7 @@ export function exitsIn(slot: Slot): readonly TaskExit[] {
   const current = currentIn(slot);
   if (current === undefined) return [];
   if (current.exits) return exitsAfter(current);
-  // Leaders of earlier versions did not record exits, so the task history has to do.
+  // Leaders of earlier versions did not record exits, so they are derived from the task history.
   return slot.tasks
     .filter((task) => task.specVersion === current.specVersion && endedItself(task))
     .map(exitOf);
@@ -88,12 +98,14 @@ export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Hea
   if (status && isUnhealthy({ status }) && ['up', 'recovering'].includes(health.state))
     return { ...health, state: 'unhealthy', forMs: now - notRunningSince(slot) };
   if (health.state !== 'up') return health;
-  // A node is ready again before it reports what has exited meanwhile, so its outage is no uptime for a replica that has crashed before.
+  // A returning node is ready before it reports which containers exited during its outage. So if the replica has crashed before, its
+  // uptime counts only from the node's return.
   const backAt = exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
   const upSince = Math.max(backAt ?? -Infinity, recoveredAt);
   return { ...health, forMs: Math.min(health.forMs, now - upSince) };
 }
 
+/** Returns the exits of the slot's restart loop, or an empty list if the slot is not in a restart loop. */
 export const loopIn = (view: View, slot: Slot, now: number): readonly TaskExit[] =>
   healthIn(view, slot, now).loop;
 
@@ -103,5 +115,6 @@ export function presentSlots(view: View, service: Service): readonly Slot[] {
   return [...slotsOf(service, [...view.tasksOfService(service.id)].filter(isPresent)).values()];
 }
 
+/** Returns the health of each of the service's replicas. */
 export const replicasIn = (view: View, service: Service, now: number): readonly Health[] =>
   presentSlots(view, service).map((slot) => healthIn(view, slot, now));

@@ -54,7 +54,7 @@ export interface Health {
 /** Reports whether a run of this length shows that the cause of the exits before it is gone. */
 export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
   const { state, ranMs = 0 } = exits.at(-1) ?? {};
-  // a rejected task lacked something, such as its image, that a running one has
+  // A rejected task lacked something, such as its image. Any task that runs at all shows that this cause is gone.
   return state === 'rejected' || runMs >= Math.max(shortRunMs, 2 * ranMs);
 }
 
@@ -81,7 +81,7 @@ export function withExit(
   return [...recentExits, seriesSince === undefined ? exit : { ...exit, seriesSince }];
 }
 
-/** Returns when the series began that ends with these exits, ms; undefined without any. */
+/** Returns when the series of exits began, ms, which may be before the oldest exit in the list. Returns undefined for an empty list. */
 export const seriesStartOf = (exits: readonly TaskExit[]): number | undefined =>
   exits.at(-1)?.seriesSince ?? exits[0]?.at;
 
@@ -93,7 +93,15 @@ export function healthOf(replica: Replica, now: number): Health {
   return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
 }
 
-/** Returns a replica's health from its last reports, as if its node were up. */
+/**
+ * Returns a replica's health from its last reports, as if its node were up. The first state that applies wins:
+ * - `ended`: no task of the replica should run.
+ * - `restart-loop`: it has `failuresMin` recent faults, has not outlived them, and is not a job with attempts left.
+ * - `up` or `resting`: it exits cleanly and restarts regularly, and its next run is on time.
+ * - `down`: it does not run.
+ * - `recovering`: it runs, but not yet twice as long as the task that crashed early.
+ * - `up`: it runs.
+ */
 function reportedHealthOf(replica: Replica, now: number): Health {
   const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
   const exits = replica.exits.slice(-failuresMin);
@@ -124,9 +132,11 @@ function reportedHealthOf(replica: Replica, now: number): Health {
   return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
 }
 
+/** Reports whether the replica is up, or rests between regular runs. */
 export const isHealthyReplica = ({ state }: Health): boolean =>
   state === 'up' || state === 'resting';
 export const isUnknown = ({ state }: Health): boolean => state === 'unknown';
+/** Reports whether the replica is in a restart loop, or has yet to outlive a crash. */
 export const isCrashing = ({ state }: Health): boolean =>
   state === 'recovering' || state === 'restart-loop';
 

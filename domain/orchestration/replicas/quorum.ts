@@ -5,6 +5,8 @@
  * 2. A member is up if it runs on a live node, is healthy, is not recovering from a crash, and no backup holds it.
  * 3. A member that does not run can be replaced at any time, because that stops nothing.
  * 4. After a leader change or an outage, nobody relies on a member until its node has had the time to report it.
+ *
+ * In this file, "cluster" means one database's cluster, not the swarm, and `quorum` is that cluster's name from the label.
  */
 import { limits } from '../../common/limits.ts';
 import { majorityOf } from '../../common/majority.ts';
@@ -41,6 +43,7 @@ export interface QuorumMember {
 export const servicesOfQuorum = (view: View, quorum: string | undefined): readonly Service[] =>
   quorum === undefined ? [] : [...view.where('service', 'quorum', quorum)];
 
+/** Returns the name of the database cluster that the task's service belongs to, or undefined if it is not a member. */
 export const quorumOfTask = (view: View, task: Pick<Task, 'serviceId'>): string | undefined =>
   quorumOf(view.service(task.serviceId)?.spec);
 
@@ -60,6 +63,7 @@ export const quorumsUsing = (view: View, volumes: readonly string[]): ReadonlySe
     ),
   );
 
+/** Reports whether the member keeps data in one of these volumes. */
 export const usesAnyOf = (
   view: View,
   { service, slot }: Pick<QuorumMember, 'service' | 'slot'>,
@@ -84,10 +88,11 @@ export const backupsOf = (
       usesAnyOf(view, member, volumesSavedBy(task.spec)),
   );
 
-/** Reports whether a backup keeps the volume's users frozen or stopped. It does until it is `running`, when only the upload remains. */
+/** Reports whether a backup task keeps the volume's users frozen or stopped. Once the task is `running`, only the upload remains. */
 export const holdsUsers = ({ status }: Task): boolean =>
   taskStateRank[status.state] < taskStateRank.running;
 
+/** Reports whether a backup keeps the member frozen or stopped now. */
 export const isHeldByBackup = (
   view: View,
   member: Pick<QuorumMember, 'service' | 'slot' | 'nodeId'>,
@@ -163,6 +168,7 @@ function absenceOf(view: View, member: Omit<QuorumMember, 'absence'>): string | 
   return currentIn(slot)?.status.state === 'starting' ? 'is not healthy yet' : 'is not running';
 }
 
+/** Returns all members of a cluster, across its services. `membersIn` returns the members of a single service. */
 export const membersOf = (view: View, quorum: string, now: number): readonly QuorumMember[] =>
   servicesOfQuorum(view, quorum).flatMap((service) => membersIn(view, service, now));
 

@@ -60,7 +60,7 @@ export interface Affinity {
   readonly take: (nodeId: string) => Pick<Task, 'owner' | 'volumesFrom'> & Expectations;
 }
 
-/** A volume that the task uses, with its record and the copies that the task may use. There are none if the volume has no node yet. */
+/** A volume that the task uses, with its record (`home`) and the copies that the task may use. `copies` is empty if no node has it yet. */
 interface Need extends VolumeClaim {
   readonly home: Home;
   readonly copies: readonly VolumeCopy[];
@@ -104,7 +104,14 @@ export function anyHasAffinity(view: View, first: Task, ids: readonly string[]):
   );
 }
 
-/** Returns where a task with an affinity may run, or what it has to wait for before that can be decided. */
+/**
+ * Returns where a task with an affinity may run, or what it has to wait for before that can be decided. It works in three parts:
+ * - Waits, in order: for a sidecar's owner, other services' volumes, the search for the task's volumes, the volumes themselves, a donor,
+ * the reboot of the node with the data, and an earlier task that still writes to a bind mount. A `silentWait` shows no error.
+ * - `required` filters, which a node must pass: the owner's node, pinned volumes and paths, and no outdated copy of a volume.
+ * - `preferred` filters, which are dropped if no node passes them: unpinned volumes, the awaited node and the donor's node.
+ * @param homes This pass's uncommitted changes to volume records. The result's `take` writes to them.
+ */
 export function affinityOf(
   view: View,
   homes: HomeDrafts,
@@ -152,7 +159,8 @@ export function affinityOf(
     ...nearData,
     ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
   ];
-  // The attempts go from all preferences, to all but the peers, to each single one. A filter that is only preferred needs no refusal text.
+  // The attempts are: all preferences plus the volume peers' nodes, then all preferences, then each preference alone. A filter that is only
+  // preferred needs no refusal text.
   const preferenceSets = [
     [...preferred, ...nearPeers(view, homes, task)],
     preferred,
@@ -227,7 +235,7 @@ function waitForDonor(view: View, donor: Task, now: number): Wait | undefined {
       err: `waiting for node ${hostOfNode(view, nodeId)}, which may have the task's anonymous volumes`,
       until,
     };
-  // until it has stopped, it holds ports and resources that its successor may need on that node
+  // Until the donor has stopped, it holds ports and resources that its successor may need on the same node.
   const isStopping = isLiveOnNode(donor) && !isWanted(desired) && isNodeUp(view, nodeId);
   return isStopping ? silentWait : undefined;
 }

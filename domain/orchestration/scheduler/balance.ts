@@ -89,7 +89,7 @@ export class Balance {
     }
   }
 
-  /** Returns the task's measured usage, or undefined if that of the task or of its node is unknown. Such a task is not moved. */
+  /** Returns the task's measured usage, or undefined if the task or its node has no measurement. Such a task is not moved. */
   #useOf({ id, nodeId }: Task): Amounts | undefined {
     return this.#realUse.node(nodeId) && this.#realUse.task(id);
   }
@@ -124,6 +124,7 @@ class Spread {
     this.#labels = labelsOf(spec.TaskTemplate.Placement?.Preferences);
   }
 
+  /** Compares two nodes by the service's tasks in their groups of the spread labels, such as zones. A negative result favours `a`. */
   overLabels(a: LoadedNode, b: LoadedNode): number {
     for (let depth = 1; depth <= this.#labels.length; depth++) {
       const difference = this.#tasksLike(a, depth) - this.#tasksLike(b, depth);
@@ -132,6 +133,7 @@ class Spread {
     return 0;
   }
 
+  /** Compares two nodes by their tasks of the service, and then by all their tasks. A negative result favours `a`. */
   overNodes(a: LoadedNode, b: LoadedNode): number {
     return this.tasksOn(a) - this.tasksOn(b) || a.active - b.active;
   }

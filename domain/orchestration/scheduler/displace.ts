@@ -20,7 +20,7 @@ interface Preemption {
   readonly tasks: readonly Task[];
   /** The highest priority among them; -infinity without any. */
   readonly priority: number;
-  /** Resources to reserve until the tasks have left; absent if none must leave. */
+  /** The free resources to reserve for the waiting task until the preempted tasks have stopped; absent if no task is being preempted. */
   readonly held?: Needs;
 }
 
@@ -50,7 +50,8 @@ export function findPreemptions(
     if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
     if (!fixedFilters.every((filter) => filter.accepts(host))) continue;
     const preemption = vacancies.withReservationsHeld(host, waiting, (occupants) => {
-      // Stopping an occupant would free nothing, because its resources stay reserved for its replacement.
+      // `vacancies` are resources reserved for replicas that cannot move (`reservation.ts`). An "occupant" is such a replica's task that
+      // uses them now. Stopping an occupant would free nothing, because its resources stay reserved for its replacement.
       const tasks = [...view.tasksOfNode(host.node.id)].filter((one) => !occupants.includes(one));
       return preemptionOn(host, needs, mayPreempt, tasks);
     });
@@ -62,8 +63,8 @@ export function findPreemptions(
 }
 
 /**
- * Returns a test for the tasks that the waiting one may preempt: those of lower priority that would be restarted. The services after
- * which it starts and the members of replicated databases are exempt.
+ * Returns a test for the tasks that the waiting task may preempt: tasks of lower priority that would be restarted. Exempt are the services
+ * that must run before the waiting task starts, and the members of replicated databases.
  */
 export function preemptionTest(waiting: Task, view: View): (task: Task) => boolean {
   const priority = priorityOfTask(waiting);
@@ -135,7 +136,7 @@ function needsNotFreedBy(needs: Needs, tasks: readonly Task[]): Needs {
   };
 }
 
-/** Reports whether a preempted task would be replaced. One that is never restarted would be lost. */
+/** Reports whether a preempted task would be replaced. A task with the restart condition `none` would be gone for good. */
 const isRestartable = ({ spec }: Task): boolean => spec.RestartPolicy?.Condition !== 'none';
 
 const priorityOfTask = ({ serviceLabels }: Task): number => priorityOf(serviceLabels);

@@ -9,7 +9,7 @@ import type { View } from '../../store/view.ts';
 import { type Filter, onNode } from './filter.ts';
 import type { LoadedNode, NodeSet } from './node-set.ts';
 
-/** How long a template's jobs avoid a node, ms. One failure may be a glitch. After the second, the time doubles with each further one. */
+/** How long a template's jobs avoid a node, ms. The first failure may be a glitch. From the third, each failure doubles the time. */
 const avoidedMs = { first: 10_000, second: 300_000, max: 3_600_000 } as const;
 
 /** The time in which a node is avoided, ms. */
@@ -20,7 +20,7 @@ interface Period {
 
 /** The failed starts of one spec of a template. */
 interface Failures {
-  /** By node ID. An expired period stays until a job starts there, because the next one is longer. */
+  /** By node ID. An expired period stays until a job starts on the node, because the next period's length is derived from it. */
   readonly periods: Map<string, Period>;
   /** The nodes that have failed since a job last started on any node, the most recent one last. */
   readonly failing: Set<string>;
@@ -40,8 +40,9 @@ const templateOf = ({ serviceLabels }: Task): string | undefined =>
 export const attemptedAt = ({ runningAt, meta }: Task): number => runningAt ?? meta.updatedAt;
 
 /**
- * Remembers the nodes on which a template's jobs could not start. Each job is a service of its own, so the failures of services do not
- * show that, and such a node would always be the emptiest. A job's own exit code reveals nothing about its node.
+ * Remembers the nodes on which the jobs of a job template could not start, so that the template's next jobs avoid these nodes. The
+ * scheduler's usual failure count is per service, and each job is a new service. So a broken node would always look best, being the
+ * emptiest. Only failed starts count: a job's own exit code reveals nothing about its node.
  */
 export class FailedStarts {
   readonly #view: View;
@@ -63,7 +64,13 @@ export class FailedStarts {
     return false;
   }
 
-  /** Returns the nodes that a task with these filters avoids now; undefined if there are none. */
+  /**
+   * Returns the nodes that a task with these filters avoids now, or undefined if it avoids no node.
+   * - If starts have failed on every node that accepts the task, these nodes take turns, the node with the oldest failure first.
+   * - Otherwise, a node is avoided during its period, and afterwards while another job tries the node.
+   * - If several nodes have failed and no other node has a job of the template, all of the failed nodes are avoided.
+   * - If a node that is not avoided has a job of the template, the avoided nodes are excluded outright, and the task waits for capacity.
+   */
   avoidanceFor(task: Task, filters: readonly Filter[], now: number): Avoidance | undefined {
     const failures = this.#failuresOf(task);
     if (failures === undefined) return undefined;
@@ -75,13 +82,13 @@ export class FailedStarts {
     // Starts have failed, and no job of the template is on any other node.
     const isStalled = failing.size > 0 && !hostsExcept(failing).some(hasJob);
 
-    // A failure on all nodes blames none. They take turns, so that one which has recovered gets a job.
+    // If starts fail on all nodes, no single node is at fault. The nodes take turns, so that a node that has recovered gets a job.
     if (isStalled && !hostsExcept(failing).some(accepts)) {
       const next = [...failing].flatMap((id) => this.#nodes.host(id) ?? []).find(accepts);
       if (next === undefined || hasJob(next)) return undefined;
       return { nodeIds: new Set([...failing].filter((id) => id !== next.node.id)) };
     }
-    // After failures on several nodes, a job on another one shows whether all nodes fail.
+    // After failures on several nodes, the next job goes to a node that has not failed, to find out whether all nodes fail.
     const nodeIds = new Set(isStalled && failing.size > 1 ? failing : []);
     let until = Number.POSITIVE_INFINITY;
     for (const [id, { endsAt }] of periods) {
@@ -98,7 +105,7 @@ export class FailedStarts {
 
   /**
    * Reports whether a job must wait for another job's trial on a node whose avoidance has just ended. Waiting jobs try that node one at
-   * a time, because it may fail as many as it has capacity for.
+   * a time. If the node is still broken, it would otherwise fail as many jobs at once as fit on it.
    */
   #awaitsTrial(task: Task, nodeId: string, endsAt: number): boolean {
     const dispatchedAt = this.#view.service(task.serviceId)?.meta.createdAt ?? endsAt;
@@ -128,6 +135,7 @@ export class FailedStarts {
     if (failing.size < limits.meshNodesMax) failing.add(nodeId);
   }
 
+  /** Records a successful start, and returns whether the start has ended a node's avoidance. */
   #recordStart(task: Task): boolean {
     const failures = this.#failuresOf(task);
     if (failures === undefined) return false;
@@ -137,7 +145,7 @@ export class FailedStarts {
     // A job that was placed together with a failed one does not show that the node has recovered.
     if (last && (task.meta.createdAt > last.since || attemptedAt(task) >= last.endsAt))
       periods.delete(task.nodeId);
-    // Nodes that have failed together with this one had the same cause, such as their registry.
+    // This node had failed together with other nodes. They shared a cause, such as their registry, so all of them count as recovered.
     if (failing.size > 1 && failing.has(task.nodeId)) for (const id of failing) periods.delete(id);
     failing.clear();
     if (periods.size === 0) this.#failures.delete(this.#keyOf(task));

@@ -9,7 +9,7 @@ import { recordErrorOf } from '../../model/record-error.ts';
 /** Older failures do not affect the ranking of a node (swarm-compat §4.5), ms. */
 const failureWindowMs = 5 * 60_000;
 
-/** A node with its load. */
+/** A node with its load, called a "host" in the scheduler. A "wanted" or "active" task is a task that has not been told to stop. */
 export class LoadedNode {
   /** Whether the node accepts new tasks. */
   isReady = false;
@@ -118,7 +118,7 @@ export class NodeSet {
     return this.#hosts.values();
   }
 
-  /** Yields the emptiest host first. A host that gets a task in the meantime comes again, with its new load. */
+  /** Yields the hosts, the emptiest first. A host that gets a task during the iteration is yielded again, at its new load. */
   *byLoad(): Generator<LoadedNode, void> {
     for (let level = 0; level < this.#levels.length; level++) yield* this.#levels[level] ?? [];
   }

@@ -12,6 +12,12 @@ import type { LoadedNode, NodeSet } from './node-set.ts';
 import { costOf, type RealUse, usedOn } from './real-use.ts';
 import { groupKey } from './waiting.ts';
 
+// Chooses the best nodes ("hosts") for tasks. Each layer narrows the hosts, and calls the next layer:
+// - `pickSparing` first tries the hosts where the task takes no resources that are reserved for another replica.
+// - `pickHosts` prefers the hosts with the fewest members of the task's replicated database.
+// - `pickSteadyFirst` leaves flapping and avoided hosts for last.
+// - `pickAmong` applies the strategy: `packed`, or spread labels (`branch`) and then `ranked` or `leastUsed`.
+
 /** A node with this many recent failures is ranked last (swarm-compat §4.5). */
 const failuresMax = 5;
 
@@ -23,7 +29,7 @@ export interface Ranking {
   readonly now: number;
   /** The fullest node that accepts comes first, rather than the emptiest. */
   readonly packs: boolean;
-  /** The share of a host in use, for services that prefer hosts with a low one. */
+  /** Returns a host's measured utilization. Set only for services that are placed by usage (`natswarm.placement=use`). */
   readonly usedOn?: (host: LoadedNode) => number;
   readonly accepts: (host: LoadedNode) => boolean;
   /** IDs of the nodes that have fetched the image in advance. */
@@ -74,11 +80,12 @@ export function preparedNodes(view: View, task: Task): Ranking['prepared'] {
  */
 export type Picker = Generator<LoadedNode, void>;
 
+/** Reports whether the node has disconnected repeatedly, and is still in its cooldown. */
 export const isFlapping = ({ node }: LoadedNode): boolean => node.restUntil !== undefined;
 
 /**
- * Picks hosts, first those that `sparingFilters` accept. These refuse the nodes on which the task would take resources that are reserved
- * for a pinned replica, so it does that only if no other node has capacity.
+ * Picks hosts, first the hosts that `sparingFilters` accept. These filters refuse the nodes on which the task would take resources that are
+ * reserved for a pinned replica. So the task takes reserved resources only if no other node has capacity.
  */
 export function* pickSparing(
   set: NodeSet,
@@ -103,7 +110,7 @@ export function* pickHosts(
 ): Picker {
   const { membersOn, failureKey, now } = ranking;
   if (membersOn === undefined) return yield* pickSteadyFirst(set, ranking, preferences);
-  // a member that keeps failing on the only free node is better off beside another one
+  // If a member keeps failing on the only node without members, sharing a node with another member is the better choice.
   const crowdOn = (host: LoadedNode): number =>
     host.recentFailures(failureKey, now) < failuresMax ? membersOn(host) : Number.MAX_VALUE;
   for (;;) {

@@ -1,11 +1,13 @@
 /*
- * A pinned replica can run on one node only, so it would be stranded if another task took its resources between two of its tasks.
+ * A pinned replica can run on one node only. If another task took its resources while its task is being replaced, the replica could not
+ * run anywhere. So the replica keeps a "reservation": the resources (`needs`) that it had on that node. The rules:
  *
- * 1. Each replacement records the reservation of its predecessor. The task history may be too short to show it.
- * 2. A pinned replica keeps it against equal and lower priorities, and a member of a replicated database against all.
- * 3. It lasts until the replacement is assigned. What a rollback would need again lasts until the new version has proven itself.
- * 4. What an update frees is withheld only from tasks that waited before it, and that are no step of an update.
- * 5. It ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
+ * 1. Each replacement task records its predecessor's reservation (`oldReservation`), because the task history may no longer show it.
+ * 2. Tasks of equal or lower priority may not take a pinned replica's reservation. No task may take a replicated database member's.
+ * 3. The reservation lasts until the replacement is assigned. The part that a rollback would need stays until the new version is proven.
+ * 4. If an update lowers the replica's needs, the freed part is withheld only from tasks that were already waiting before the update, and
+ * that are not part of an update themselves.
+ * 5. The reservation ends if the replica cannot return: it is removed, its data has left the node, or its constraints exclude the node.
  */
 import { isUpdateActive, isUpdatePaused } from '../../model/convergence.ts';
 import type { OldReservation } from '../../model/needs.ts';
@@ -27,7 +29,7 @@ import { loadOf } from './load.ts';
 export const isPinned = (view: View, task: Task): boolean =>
   localClaimsOf(view, task).some((claim) => claim.isPinned) || pinnedPathsOf(view, task).length > 0;
 
-/** Returns the highest priority against which a replica keeps its reservation on this node; undefined if it keeps none there. */
+/** Returns the highest priority whose tasks may not take the replica's reservation on this node; undefined if it has none there. */
 export function highestBlockedPriority(view: View, task: Task, nodeId: string): number | undefined {
   const pinned = localClaimsOf(view, task).filter((claim) => claim.isPinned);
   const paths = pinnedPathsOf(view, task);
@@ -41,8 +43,8 @@ export function highestBlockedPriority(view: View, task: Task, nodeId: string): 
 }
 
 /**
- * Returns until when a rollback is to be expected, ms. The task has to prove itself even after its update, because a release watches it
- * for longer, and a repeated deploy clears the status of a failed update.
+ * Returns until when a rollback is to be expected, ms. The task has to prove itself even after its update has completed, for two reasons:
+ * a release watches the task for longer than the update does, and a repeated deploy clears the status of a failed update.
  */
 export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): number {
   const { state } = updateStatus ?? {};
@@ -53,7 +55,8 @@ export function rollbackExpectedUntil({ updateStatus }: Service, task: Task): nu
 
 /**
  * Reports whether a waiting task may use the resources that an update has freed by lowering the reservation of `keeper`'s replica (rule 4).
- * It may if it is newer than that update or is part of an update itself, because the resources may have been freed for it.
+ * The waiting task may use them if it is newer than that update, or is part of an update itself: they may have been freed for this task.
+ * @param keeper The present task of the replica that has the reservation.
  */
 export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
   // an update also waits for the replicas that it adds
@@ -66,8 +69,8 @@ export function mayUseFreed(view: View, waiting: Task, keeper: Task): boolean {
 }
 
 /**
- * Returns until when a task that does not fit its node may still get capacity there, ms. In a rollback, the tasks that got its
- * resources are stopping too.
+ * Returns until when a task that does not fit its node may still get capacity there, ms. Only a task created by an update or a rollback
+ * can expect that. In a rollback, the tasks that have taken this replica's resources are being stopped too.
  */
 export const capacityExpectedUntil = ({ byUpdate, meta }: Task): number =>
   byUpdate ? meta.createdAt + earlyCrashMs : 0;
@@ -96,13 +99,13 @@ export function reservationOf(
   // If no rollback is expected on this node, the replica needs only what its task has. Otherwise it needs the larger of both versions.
   if (old?.nodeId !== nodeId || rollbackExpectedUntil(service, task) <= since)
     return { nodeId, needs, since };
-  // a task that has proven itself may stem from an earlier update, whose old reservation no rollback needs
+  // A proven task may stem from an earlier update. Its old reservation then counts only as far as the rollback's spec needs it.
   const forRollback =
     provenAt(task) > since ? old.needs : combined(old.needs, rollbackNeedsOf(service), Math.min);
   return { nodeId, needs: combined(needs, forRollback, Math.max), since };
 }
 
-/** Returns the reservation that the successor of a task records; undefined for replicas that keep none. */
+/** Returns the reservation that the successor of `last` records, or undefined if the replica keeps no reservation. */
 export function reservationAfter(
   view: View,
   service: Service,
@@ -112,7 +115,7 @@ export function reservationAfter(
   if (last === undefined || service.spec.Mode.Replicated === undefined) return undefined;
   const old = reservationOf(service, last, now);
   if (old === undefined || isEmpty(old.needs)) return undefined;
-  // a task that has only waited passes it on in any case, because a rollback may undo what has kept that task from the node
+  // A task that never got a node always passes the reservation on, because a rollback may undo the change that kept the task off the node.
   return last.nodeId === '' || highestBlockedPriority(view, last, old.nodeId) !== undefined
     ? old
     : undefined;

@@ -55,8 +55,14 @@ interface Proposal {
 
 /**
  * Assigns tasks to nodes (swarm-compat §4.5). An index of nodes and waiting tasks follows the log, so a pass costs
- * O(waiting tasks). Assignments of a pass count only until the next transaction or pass, when the written ones
- * replace them.
+ * O(waiting tasks). A "group" is the waiting tasks of one version of a service, and a "host" is a node with its load.
+ * A pass's assignments are tentative "proposals". They are undone at the next transaction or pass, and count again once they are committed.
+ *
+ * Capacity is held back from waiting tasks in three ways:
+ * - `#vacated`: when a service's task ends, its capacity is kept from lower priorities until its replacement waits for a node.
+ * - `#keepers`: tasks whose replica cannot move, and so keeps a reservation on its node (`reservation.ts`). From these tasks, each pass
+ * derives `draft.vacancies`, the reservations that apply now.
+ * - `#reservedCapacity`: what the last pass has subtracted from hosts, for `#vacated` and for preemptions. The next pass releases it first.
  */
 export class Scheduler {
   readonly #nodes = new NodeSet();
@@ -65,9 +71,9 @@ export class Scheduler {
   readonly #keepers = new Keepers();
   readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
-  /** Capacity that displaced tasks will free, reserved for the tasks that need it. */
+  /** Capacity that the last pass has held back: for tasks that wait for a preemption, and for the entries of `#vacated`. */
   readonly #reservedCapacity: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
-  /** Capacity of tasks that have ended, reserved for their replacements; by the ID of the present holder. */
+  /** Capacity of tasks that have ended, kept for their replacements. The key is the ended task's ID, and later its replacement's ID. */
   readonly #vacated = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
   /** A counter that grows whenever a waiting task might fit that did not fit before. Stuck groups are retried only then. */
   #capacityVersion = 0;
@@ -161,12 +167,18 @@ export class Scheduler {
     return this.#isKeeping;
   }
 
-  /** Returns newly found unreadable objects, each once. */
+  /** Returns the unreadable objects that were found since the last call, and clears the list. */
   takeFailures(): readonly Failure[] {
     return this.#failures.splice(0);
   }
 
-  /** Tries to schedule one group of waiting tasks. An exception is recorded for this group, and does not affect the others. */
+  /**
+   * Tries to schedule one group of waiting tasks. An exception is recorded for this group, and does not affect the other groups.
+   * - Tasks that must start after other services wait.
+   * - Tasks with volumes, owners or reservations are placed one by one (`#assignEach`).
+   * - Other tasks without a node are placed together (`#assign`).
+   * - Tasks of global services, which already have a node, are only checked against that node (`#confirm`).
+   */
   #scheduleGroup(group: WaitingGroup, draft: PassDraft): void {
     const before = group.stuck?.err;
     try {
@@ -414,10 +426,11 @@ export class Scheduler {
     this.#vacated.set(id, vacated);
   }
 
+  /** Applies a task's change to the waiting tasks and the hosts' loads. When a task ends, it records a failure and vacated capacity. */
   #updateLoad(before: Task | undefined, after: Task | undefined): void {
     const waited = before !== undefined && isWaiting(before);
     const waits = after !== undefined && isWaiting(after);
-    // waiting tasks get capacity by priority, not by inheritance
+    // The vacated capacity is no longer kept once the replacement waits for a node: waiting tasks get capacity in the order of priority.
     if (waits || after === undefined || !isWanted(after.desired) || holdsPlace(after))
       this.#vacated.delete((after ?? before)?.id ?? '');
     if (waits) {
