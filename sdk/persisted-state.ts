@@ -28,7 +28,7 @@ export class PersistedState {
   #failure: string | undefined;
   #isSending = false;
   #sending: Promise<void> | undefined;
-  /** Aborts when the actor ends. Its last value is then sent without a pause, and given up sooner. */
+  /** Aborts when the actor ends. The last value is then sent without a pause, and a failed write is no longer retried. */
   readonly #actorEnded = new AbortController();
   /** Aborts when no more writes may be tried: the lease is lost, or `end` has waited too long. */
   readonly #givenUp = new AbortController();
@@ -53,7 +53,7 @@ export class PersistedState {
 
   /**
    * Fetches the stored value.
-   * @param onFailure receives the error if a value is not stored; the next one is still tried
+   * @param onFailure receives the error of each failed write; later values are still sent
    */
   static async load(
     link: ClientLink,
@@ -89,6 +89,7 @@ export class PersistedState {
       this.#link.warn(`the last state of actor ${this.#name} may not be saved: ${failure}`);
   }
 
+  /** Writes the newest value repeatedly, until no write is due or writing is given up. */
   async #send(): Promise<void> {
     this.#isSending = true;
     while (this.#text !== this.#sent && !this.#givenUp.signal.aborted) {

@@ -21,6 +21,7 @@ export interface ActorView {
 
 /** Makes a client's name one token of a NATS subject, in which dots separate tokens. */
 const subjectTokenOf = (program: string): string => program.replaceAll('.', '+');
+/** Returns the NATS subject `natswarm.v1.actor.PROGRAM.WORD…`. The words are usually an actor's name and a verb, such as `send`. */
 export const subjectOf = (program: string, ...words: readonly string[]): string =>
   ['natswarm.v1.actor', subjectTokenOf(program), ...words].join('.');
 
@@ -40,6 +41,7 @@ export class RemoteActor {
   async send(event: ActorEvent, { signal }: CallOptions = {}): Promise<void> {
     await this.#request('send', event, signal);
   }
+  /** Requests the actor's current state once, without retries. */
   async view({ signal }: CallOptions = {}): Promise<ActorView> {
     return (await this.#request('get', {}, signal)).result as ActorView;
   }
@@ -66,9 +68,11 @@ export class RemoteActor {
 
   /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
   async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
+    /** The newest state that has not been yielded yet. */
     let next: ActorView | undefined;
     /** Whether the state has to be requested, because published messages may have been lost. */
     let mustFetch = true;
+    /** The state that was yielded last. */
     let last: ActorView | undefined;
     let isOver = signal?.aborted === true;
     let wake = (): void => undefined;
@@ -87,7 +91,7 @@ export class RemoteActor {
         wake();
       }),
       this.#link.onReconnect(refetch),
-      // the request then fails with the cause
+      // If the managers refuse this client, the repeated request fails with the cause, which ends the generator.
       this.#link.onRefused(refetch),
       this.#link.onClose(end),
     ];
@@ -98,8 +102,11 @@ export class RemoteActor {
           const published = next;
           next = undefined;
           const response = await this.#fetchView(last !== undefined, signal);
-          // A state that was published during the request takes precedence. Without a response, the actor is no longer running: if it
-          // was last seen active, its final state was lost, and it is reported as stopped.
+          // The next state to yield is the first of these that applies:
+          // - a state that was published during the request (already in `next`);
+          // - the response;
+          // - `stopped`, if the actor no longer runs but was last seen active, because its final state was then lost;
+          // - a state that was published before the request (`published`).
           const wasActive = (published ?? last)?.status === 'active';
           next ??= response ?? (wasActive ? { status: 'stopped' } : published);
         }

@@ -9,6 +9,7 @@ import { type Outcome, objectActor } from './object-actor.ts';
 import { isSettled, isStopped, readService, type ServiceView } from './service-view.ts';
 import type { AnySwarm } from './swarm.ts';
 
+/** The commands that `serviceActor` accepts. */
 export type ServiceEvent =
   | { readonly type: 'scale'; readonly replicas: number }
   /** Applies a JSON merge patch to the Docker service spec. */
@@ -16,6 +17,7 @@ export type ServiceEvent =
   | { readonly type: 'rollback' }
   | { readonly type: 'remove' };
 
+/** The input of `serviceActor`: a connection, and the name of the service to track. */
 export interface ServiceInput {
   readonly swarm: AnySwarm;
   readonly name: string;
@@ -35,6 +37,12 @@ const outcomes: Partial<Record<ServiceReason, Outcome>> = {
   stopped: 'failed',
 };
 
+/**
+ * Returns the outcome of the latest command, given the service's status. The first matching case applies:
+ * - `rolled-back`: a rollback has begun although the command was not `rollback`, and the rollback is not paused;
+ * - `lost`: tasks were lost with their nodes and are not replaced, and the service has not failed;
+ * - the entry in `outcomes` for the status (`reason`), or `pending` if there is no entry.
+ */
 function outcomeOf(
   { reason, update, lost }: ServiceView,
   command: ServiceEvent | undefined,
@@ -46,9 +54,10 @@ function outcomeOf(
   return (reason && outcomes[reason]) ?? 'pending';
 }
 
+/** Applies a merge patch to the service. Throws if the patch has unknown fields, although the known fields have then been applied. */
 async function patch({ swarm, name }: ServiceInput, changes: object): Promise<void> {
   const response = await swarm.call('service.patch', { id: name, patch: changes });
-  // `Ignored` lists the patch's unknown fields. The response to a retried request lacks it, so they are then computed here.
+  // `Ignored` lists the patch's unknown fields. The response to a retried request lacks that list, so the default computes it here.
   const { Ignored = ignoredFields(serviceType, changes) } = response;
   if (Ignored.length === 0) return;
   const text = `the patch has unknown fields: ${Ignored.join(', ')}. Its other fields were applied`;
@@ -62,6 +71,11 @@ async function specsOf(
   return (await swarm.askUntil('service.get', { id: name }, signal)).result as never;
 }
 
+/**
+ * Executes a command, and returns what the commands so far have requested, for `isIntact` to check later.
+ * A `RequestedSpec` is the spec that a rollback has restored, if any (`restored`), plus all later changes as one merge patch (`patch`).
+ * @param requested the result of this function for the previous command, if any
+ */
 async function send(
   input: ServiceInput,
   event: ServiceEvent,
@@ -94,6 +108,7 @@ async function send(
   }
 }
 
+/** Reports whether the service's spec still has all requested changes. False means that someone else has overwritten a change. */
 async function isIntact(
   input: ServiceInput,
   requested: RequestedSpec,

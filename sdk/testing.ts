@@ -19,6 +19,7 @@ export interface TestSwarmOptions {
   readonly nodes?: number;
 }
 
+/** The bus client as which `TestSwarm.connect` connects. */
 export interface TestClient extends ConnectOptions {
   /** Connections with the same name are replicas of one program, and need the same permissions. */
   readonly name: string;
@@ -26,6 +27,7 @@ export interface TestClient extends ConnectOptions {
   readonly allow: readonly string[];
 }
 
+/** Options of `completeJob` and `failJob`. */
 export interface TestJobOutput {
   /** The key of a dispatched job. The name is then that of its template. */
   readonly key?: string | number | undefined;
@@ -110,6 +112,7 @@ export class TestSwarm {
     await this.#exit(jobName(name, key), exitCode, logs);
   }
 
+  /** Waits for a running task of the target, makes its container print `logs` and exit, and resolves with the task's ID once recorded. */
   async #exit(target: string, exitCode: number, logs: readonly string[] = []): Promise<string> {
     const view = this.#manager.view();
     const tasks = (): readonly (Task | undefined)[] => {
@@ -117,7 +120,7 @@ export class TestSwarm {
       return service ? [...view.tasksOfService(service.id)] : [view.task(target)];
     };
     const isRunning = (task: Task | undefined): boolean => task?.status.state === 'running';
-    // Ends the task's container and returns the task's ID, but only if the task should run and its container does.
+    // Ends the task's container and returns the task's ID. Does nothing unless the task should run and its container is running.
     const crash = (task: Task | undefined): string | undefined => {
       if (!task || !isWanted(task.desired) || !isRunning(task)) return undefined;
       const engine = this.#swarm.nodes.find(({ id }) => id === task.nodeId)?.engine;

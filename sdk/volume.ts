@@ -99,6 +99,7 @@ export class Volume {
     return callOf(this.#swarm, request)(name, request);
   }
 
+  /** Polls the volume until the transfer has ended. Rejects if the transfer has failed. */
   async #follow(transferId: string, options: CallOptions): Promise<void> {
     for await (const volume of poll(() => this.get(options), pollMs, options.signal))
       if (hasTransferEnded(volume, transferId)) return;

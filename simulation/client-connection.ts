@@ -11,6 +11,7 @@ type Headers = Readonly<Record<string, string>>;
 
 /** The body field that carries a message's headers, because the `Bus` port has none. */
 const headersField = 'simulated headers';
+/** Wraps a body together with NATS headers. `messageOf` separates them again for the receiver. */
 export const withHeaders = (body: object, headers: Headers): object => ({
   [headersField]: headers,
   body,
@@ -22,7 +23,8 @@ export const withHeaders = (body: object, headers: Headers): object => ({
  */
 export function connectionOn(bus: Bus, client: Client, onClose: () => void): NatsConnection {
   const { publishes, subscribes } = subjectsOf(client);
-  // no server maps the subjects of actors here, and no manager relays requests to them
+  // In the simulation, no server maps the subjects of actors and no manager relays requests to actors. So a client that may reach
+  // actors is allowed to publish to their subjects directly.
   const direct = mayReachActors(client)
     ? [subjects.actor('*', '*', 'send'), subjects.actor('*', '*', 'get')]
     : [];

@@ -15,7 +15,7 @@ export interface Program {
     readonly code: number;
     readonly outOfMemory?: boolean;
   };
-  /** Exit code at the stop signal; `ignored` ones are killed when the grace period is over. */
+  /** The exit code at the stop signal. With `ignored`, the container keeps running, and is killed when the grace period is over. */
   readonly stop?: number | 'ignored';
   /** Absent: no health check. `sick later` is healthy at first. */
   readonly health?: 'healthy' | 'unhealthy' | 'sick later';
@@ -30,7 +30,10 @@ export interface SimulatedEngineOptions {
   readonly description?: Partial<NodeDescription>;
   /** Shortest and longest time of a call, ms. */
   readonly latencyMs?: Partial<Readonly<Record<Operation, readonly [number, number]>>>;
-  /** Gives containers distinct short IDs. Otherwise all share one, and managers store the container and exit code of only one task. */
+  /**
+   * Gives containers distinct short IDs. Otherwise all containers have the same short ID, and managers then store the container and
+   * exit code of only one task.
+   */
   readonly hasDistinctIds?: boolean;
   /** Returns the CPU cores that a running task currently uses. Without it, the executor does not offer `usage`. */
   readonly cpusOf?: (task: Task) => number;
@@ -116,6 +119,7 @@ export class SimulatedEngine {
     this.#hangs = true;
   }
 
+  /** Ends a hang, and completes the calls that were held meanwhile. If the engine is down, those calls fail. */
   resume(): void {
     this.#hangs = false;
     this.comebacks += 1;
@@ -191,7 +195,7 @@ export class SimulatedEngine {
     return this.#options.cpusOf !== undefined;
   }
 
-  /** Returns a container's cumulative usage, assuming that its current rate has held since the last query. */
+  /** Updates and returns a container's cumulative usage, assuming that its current rate has held since the last query. */
   usageOf(container: Container): ContainerUsage {
     const at = this.#options.clock.now();
     const cpus = this.#options.cpusOf?.(container.task) ?? 0;
@@ -332,15 +336,17 @@ export class SimulatedEngine {
     return this.#next(container.watchers, scope);
   }
 
-  /** Wakes those who wait for a change of the container, after the pause between two inspections of the real controller. */
+  /** Wakes the container's watchers after 2 s, which is the real controller's interval between two health inspections. */
   pollHealth(container: Container): void {
     this.#after(2_000, () => this.#changed(container));
   }
 
+  /** Resolves as soon as the engine responds to calls. */
   ready(scope: AbortSignal): Promise<void> {
     return this.isUp && !scope.aborted ? Promise.resolve() : this.#next(this.#whenUp, scope);
   }
 
+  /** Adds a callback to `wakers`, and resolves when that callback is called. Rejects if the scope aborts first. */
   #next(wakers: Set<() => void>, scope: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       if (scope.aborted) return reject(abortedError());
@@ -374,6 +380,7 @@ export class SimulatedEngine {
     this.#changed(container);
   }
 
+  /** Binds the task's host-mode ports. If a port is taken, binds nothing and returns Docker's error message. */
   #bindPorts(container: Container): string | undefined {
     const wanted = (container.task.endpoint?.Ports ?? []).filter((p) => p.PublishMode === 'host');
     const taken = wanted.find((port) => this.#boundPorts.has(bindingOf(port)));

@@ -135,6 +135,7 @@ class SimulatedController implements Controller {
       : { kind: 'created', container: createdOf(container) };
   }
 
+  /** Creates the container. If the engine lacks the image, the `image` hook fetches it, and the creation is tried once more. */
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     await this.#hooks.prepare(this.#task, host, scope);
     const pull = async (): Promise<FetchResult> => ({ error: 'not found' });
@@ -163,7 +164,8 @@ class SimulatedController implements Controller {
     if (container === undefined) throw this.#absent();
     if (container.state === 'created')
       await this.#exclusive('start', scope, () => this.#engine.startNow(container));
-    // A container has started once it is healthy or has no health check. With a health check, a failure before that fails the start.
+    // A container has started once it is healthy, or at once if it has no health check. If a container with a health check exits with
+    // an error before it is seen healthy, the start fails. Any other exit counts as a successful start, and `wait` reports the exit.
     const run = await this.#watch(scope, (now) => {
       if (now === undefined) throw this.#absent();
       if (now.state === 'running')

@@ -28,7 +28,10 @@ export const noFaults: LogFaults = {
 const appendTimeoutMs = 1_500;
 const requestTimeoutMs = 2_000;
 
-/** A simulated cluster's state log, of which each manager holds a client. With `servers`, it needs a reachable majority of them. */
+/**
+ * A simulated cluster's state log. Each manager accesses it through its own `SimLogClient`. If `servers` is given, the log is replicated
+ * on those servers (`replicas`), and works only while a majority of them is reachable.
+ */
 export class SimLog {
   readonly clock: Clock;
   readonly random: () => number;
@@ -91,6 +94,7 @@ export class SimLog {
       .map((data, index) => ({ seq: start + index, data: Uint8Array.from(data) }));
   }
 
+  /** Drops the records up to and including `seq`. */
   purge(seq: number): void {
     const firstRetained = Math.min(seq, this.last) + 1;
     if (firstRetained <= this.#first) return;
@@ -112,6 +116,7 @@ export class SimLog {
     const [min, max] = this.faults.delayMs;
     return min + this.random() * (max - min);
   }
+  /** Returns true with the probability `rate`. */
   draw(rate: number): boolean {
     return rate > 0 && this.random() < rate;
   }
@@ -194,6 +199,7 @@ export class SimLogClient implements StateLog {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Delivers a newly written record to the `tail` listeners after a delay, unless the delivery is lost. */
   receive(record: LogRecord): void {
     if (this.#log.draw(this.#log.faults.lostTails)) return;
     this.#log.clock.setTimeout(() => {

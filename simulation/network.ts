@@ -31,7 +31,7 @@ interface Subscription {
  * The bus of the simulated cluster. Each connection is a first-in-first-out pipe to a server and one back, with
  * a random latency for each message. Bodies go through the real codec. Messages in transit are lost when a connection or the route
  * between two servers is cut, and any message, request or response may be lost at random (`lossRate`). A server does not notice
- * that its route to another is cut, so messages for that one are lost, not refused.
+ * that its route to another server is cut, so messages for the other server are lost, not refused.
  */
 export class SimNetwork {
   readonly clock: VirtualClock;
@@ -118,7 +118,10 @@ export class SimNetwork {
     return targets.length;
   }
 
-  /** Runs `arrive` at the other end of a connection, unless the message is lost on the way. */
+  /**
+   * Runs `arrive` at the receiver `to`, unless the message is lost on the way.
+   * @param fromMs the time at which the message leaves the server for the receiver
+   */
   carry(from: SimBus, to: SimBus, fromMs: number, arrive: () => void): void {
     this.messages += 1;
     const connection = to.connection;
@@ -137,7 +140,10 @@ export class SimNetwork {
     return from.server === to.server || this.servers.linked(from.server, to.server);
   }
 
-  /** Returns the subscriptions that receive a message. Of a queue group, it prefers one at the sender's server, as NATS does. */
+  /**
+   * Returns the subscriptions that receive a message. Only one member of each queue group receives it: as in NATS, preferably a member
+   * that is connected to the sender's server.
+   */
   #targets(subject: string, server: string): readonly Subscription[] {
     const tokens = subject.split('.');
     const found = [
@@ -181,11 +187,12 @@ export class SimBus implements Bus {
   readonly process: SimProcess;
   #servers: readonly string[];
   readonly #listeners = new Set<(connected: boolean) => void>();
+  /** The callbacks that fail the pending requests and flushes when the connection is lost. */
   readonly #waiting = new Set<(error: BusError) => void>();
   #reachable = true;
   #connected = false;
   #reconnecting = false;
-  /** The server that it is connected to, or was last. */
+  /** The current server, or the most recent server while disconnected. */
   server = '';
   /** These simulate a half-open connection: it silently loses what it sends (`isMute`) or what is sent to it (`isDeaf`). */
   isMute = false;
@@ -194,7 +201,7 @@ export class SimBus implements Bus {
   get isOpen(): boolean {
     return this.isConnected() && !this.isMute && !this.isDeaf;
   }
-  /** Counts connections: what was sent on an earlier one does not arrive on a later one. */
+  /** Increases at every connect and disconnect, so that a message sent to an earlier connection does not arrive on a later connection. */
   connection = 0;
 
   constructor(network: SimNetwork, process: SimProcess, servers: readonly string[]) {

@@ -13,6 +13,7 @@ export interface Rate {
  */
 export class SimProcess {
   readonly clock: Clock;
+  /** The simulation's shared clock. `clock` is this process's view of it, which may be offset, run at another speed, or be suspended. */
   readonly #world: VirtualClock;
   readonly #rate: Rate;
   readonly #deaths = new Set<() => void>();
@@ -147,7 +148,7 @@ export class SimProcess {
   /**
    * Fires a timer, or defers it if the process is frozen or its clock was suspended since the timer was set.
    * @param suspendedMs the clock's total suspended time when the timer was set
-   * @param dueAt when it would be due had the clock not stood still since
+   * @param dueAt the simulation time at which the timer would be due without any suspension since it was set
    */
   #fire(id: number, suspendedMs: number, fn: () => void, dueAt = this.#world.now()): void {
     if (!this.#alive) return;

@@ -94,6 +94,7 @@ export class SimulatedSwarm {
     return manager;
   }
 
+  /** Opens a simulated NATS connection with the permissions of this bus client. */
   connect(client: Client): NatsConnection {
     const process = new SimProcess(this.#clock);
     const bus = this.#network.connect(process);
@@ -163,7 +164,7 @@ export class SimulatedSwarm {
     const executor = simulatedExecutor(engine);
     const ports = { clock: process.clock, scope: this.#end.signal };
     const handlers = [
-      // a task with a pinned volume starts only when the nodes have reported that they lack it
+      // A task with a pinned volume starts only after the nodes have reported that they lack the volume.
       ['storage', new StorageHandler({ ...ports, storage: undefined, terms })],
       // a release waits until the nodes have its images
       ['image', new Prefetcher({ ...ports, executor })],

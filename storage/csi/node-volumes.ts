@@ -27,7 +27,7 @@ import { pluginInfos, pluginSocketOf } from './plugin-infos.ts';
 /** The directories in a plugin's root file system where Docker stages and publishes volumes. */
 const places = { staged: '/data/staged', published: '/data/published' } as const;
 
-/** Where the calls of a node's plugins go, and which volumes they have mounted. */
+/** What mounting needs: the engine, the persisted list of mounted volumes, and the directories in which plugin sockets are found. */
 interface Mounting {
   readonly engine: Pick<EngineClient, 'json' | 'send'>;
   readonly mounted: StoredList<MountedVolume>;
@@ -36,6 +36,7 @@ interface Mounting {
 
 /** Returns functions that mount and unmount volumes. The caller must serialize the calls for each volume. */
 function mounts({ engine, mounted, dirs }: Mounting) {
+  // Runs `work` on a connection to the volume's plugin. Errors are reworded so that they reveal no options or secrets.
   const call = async <T>(
     { driver, volumeContext, secrets }: MountedVolume & Partial<NodeVolume>,
     scope: AbortSignal,
@@ -46,13 +47,14 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       if (plugin?.Enabled !== true) throw new Error('it is not installed and enabled');
       return await withCsi(pluginSocketOf(plugin, dirs), scope, (csi) => work(csi, plugin));
     } catch (error) {
-      // Plugins copy the volume's options into its context.
+      // The context is redacted like driver options, because plugins copy the volume's options into the context.
       const cause = driverErrorText(error, { driver_opts: volumeContext, secrets });
       throw new EngineError(`volume plugin ${driver}: ${cause}`, false);
     }
   };
   const supportsStaging = (csi: CsiPlugin, scope: AbortSignal): Promise<boolean> =>
     isCapable(csi, ['Node', 'NodeGetCapabilities'], stagesVolumes, scope);
+  // Stages the volume if the plugin supports staging, publishes it, and resolves with the host path for the container's bind mount.
   const mount = (volume: NodeVolume, scope: AbortSignal): Promise<string> =>
     call(volume, scope, async (csi, plugin) => {
       const { id, volumeId, driver, secrets, volumeContext = {}, publishContext = {} } = volume;
@@ -74,7 +76,7 @@ function mounts({ engine, mounted, dirs }: Mounting) {
       const { id, volumeId } = volume;
       const targetPath = join(places.published, id);
       const path = hostPathOf(plugin, targetPath, await engineRootDir(engine, scope));
-      // after an outage of the node, a task that was given up may still run
+      // After an outage of this node, the container of a task that the managers have given up may still be running.
       if (await isMounted(engine, path, scope)) throw new Error('a container still uses it');
       await csi.call('Node', 'NodeUnpublishVolume', { volumeId, targetPath }, scope);
       if (await supportsStaging(csi, scope)) {
@@ -120,7 +122,7 @@ export function nodeVolumes(
       return failed;
     },
     unmount(volume, scope) {
-      // The leader repeats its request while a slow plugin is still working.
+      // The leader repeats its request while a slow plugin is still working. A repeated request joins the running unmount.
       const begun = unmounts.get(volume.id);
       if (begun !== undefined) return begun;
       const limit = firstToEnd([scope, timeoutSignal(limits.volumeMountMs)]);

@@ -31,6 +31,7 @@ export class BlobStore {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   }
 
+  /** Returns a stored blob and marks it as just used, which delays its eviction. */
   get(digest: string): Blob | undefined {
     const entry = this.#blobs.get(digest);
     if (entry !== undefined) entry.usedAt = performance.now();
@@ -38,8 +39,8 @@ export class BlobStore {
   }
 
   /**
-   * Retains a blob until `release`, and creates an empty one of that size if there is none. Rejects with an `EngineError` if it is too
-   * large.
+   * Protects a blob from eviction until `release`. If the store lacks the blob, an empty blob of this size is created. Rejects with an
+   * `EngineError` if the size exceeds the limit or the free disk space, or differs from the size of the stored blob.
    */
   async hold(digest: string, size: number): Promise<Blob> {
     const known = this.#blobs.get(digest);
@@ -101,7 +102,7 @@ export class BlobStore {
     );
   }
 
-  /** Removes blobs that were not used for this time. */
+  /** Removes the blobs that nobody holds and that were last used at least `unusedMs` ago. */
   async sweep(unusedMs: number = limits.imageRetentionMs): Promise<void> {
     const now = performance.now();
     for (const [digest, { blob, usedAt, users }] of this.#blobs) {

@@ -15,7 +15,12 @@ export interface Span {
 
 const { missing, arriving, here } = pieceStates;
 
-/** A manifest, configuration or layer on this disk. It may still be incomplete: it arrives in pieces, in any order. */
+/**
+ * A manifest, configuration or layer on this disk. It may still be incomplete, because its parts arrive in any order.
+ * - A piece is the unit of transfer. The piece size (`pieceBytes`) grows with the blob's size.
+ * - A run is a range of consecutive pieces that one request fetches.
+ * - A chunk has the largest piece size, whatever the blob's size. Chunks are a coarser way to report which bytes are present.
+ */
 export class Blob {
   /** The content digest, `sha256:…`. */
   readonly digest: string;
@@ -123,7 +128,7 @@ export class Blob {
     return this.#hashing;
   }
 
-  /** Resolves with whether the bytes are what the digest names. */
+  /** Resolves with whether the blob is complete and matches its digest, and stores the result in `isVerified`. */
   async verify(): Promise<boolean> {
     while (this.isWhole && this.#hashedTo < this.size) await this.hash();
     const found = `sha256:${this.#hash.copy().digest('hex')}`;
@@ -142,7 +147,7 @@ export class Blob {
     while (this.#hashedTo < end) {
       const length = Math.min(part.length, end - this.#hashedTo);
       const { bytesRead } = await file.read(part, 0, length, this.#hashedTo);
-      // emptied meanwhile
+      // `empty` has replaced the hash during the read, so these bytes are obsolete.
       if (hash !== this.#hash) return;
       if (bytesRead === 0) throw new Error(`the file of ${this.digest} is too short`);
       hash.update(part.subarray(0, bytesRead));

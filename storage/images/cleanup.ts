@@ -44,7 +44,12 @@ type UsageTest = (image: ListedImage) => Promise<boolean>;
 /** How long a new image is exempt from automatic cleanup, because it may be about to be deployed. */
 const graceMs = 600_000;
 
-/** Records the images that natswarm brings to this node, and removes them by the rule of `domain/orchestration/images/removable.ts`. */
+/**
+ * Records the images that natswarm brings to this node, and removes them by the rule of `domain/orchestration/images/removable.ts`.
+ * - A record notes an image that natswarm has pulled, fetched or built, and the tag that natswarm gave it. All else belongs to the user.
+ * - A step is an untagged intermediate image that a build has left as an ancestor of the built image.
+ * - `keep` lists the images that the cluster still needs: by name (`references`), and by content hash (`keys`) for pinned builds.
+ */
 export class ImageCleanup {
   readonly #engine: Engine;
   readonly #records: StoredList<ImageRecord>;
@@ -101,7 +106,8 @@ export class ImageCleanup {
   }
 
   /**
-   * Prepares to record an image that natswarm is about to pull or tag. Resolves with the function to call after success. Neither rejects.
+   * Prepares to record an image that natswarm is about to pull or tag. Resolves with a function that writes the record, to be called
+   * after the pull or tag has succeeded. Neither this method nor that function rejects.
    * @param buildMs how long ago the image's build began
    */
   async trackPull(
@@ -139,8 +145,8 @@ export class ImageCleanup {
   }
 
   /**
-   * Drops removed tags from the records, so that a tag that returns counts as the user's. It is called when the engine's images change, and
-   * never rejects.
+   * Drops removed tags from the records, so that a tag that is created again later counts as the user's tag. This method is called when
+   * the engine's images change, and never rejects.
    */
   async forgetRemovedTags(): Promise<void> {
     try {
@@ -156,7 +162,10 @@ export class ImageCleanup {
     }
   }
 
-  /** Lists the removable images, oldest first, with the space that each removal frees. Only an image's last tag frees any. */
+  /**
+   * Lists the removable image names, oldest image first, with the space that each removal frees. Only removing an image's last tag frees
+   * space. Also updates the stored records, by dropping the images and tags that no longer exist.
+   */
   async removable(keep: CleanupRequest['keep']): Promise<ImageList['images']> {
     const before = this.#records.read();
     if (before.length === 0) return [];
@@ -182,14 +191,17 @@ export class ImageCleanup {
     return found;
   }
 
-  /** Removes a name that `removable` has listed, and with the last tag the image and its build steps. Rejects if the engine refuses. */
+  /**
+   * Removes a name that `removable` has listed. If that was the image's last tag, the image and its build steps are removed too.
+   * Rejects if the engine refuses.
+   */
   async remove(name: string, keep: CleanupRequest['keep']): Promise<void> {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
     // `noprune` keeps the engine from deleting untagged parents, which may be the user's. `#removeSteps` removes natswarm's own.
     await removeImage(this.#engine, name, { noprune: 1 });
-    // a reference by digest may be left
+    // A reference by digest may keep the image alive after its last tag is gone. Such an image is removed by its ID.
     const afterUntagging = await inspectImage(this.#engine, image.Id);
     const isLeftOver = afterUntagging !== undefined && tagsOf(afterUntagging).length === 0;
     if (isLeftOver && name !== image.Id)
@@ -272,7 +284,7 @@ export class ImageCleanup {
       .some(({ id, at = '' }) => id === image && this.#wallNow() - Date.parse(at) < graceMs);
   }
 
-  /** Reports whether an image is a build that is pinned. It compares content hashes (`keys`), because a newer build may have its name. */
+  /** Reports whether an image is a pinned build. Content hashes (`keys`) are compared, because a newer build may have taken the name. */
   async #isPinned(id: string, keys: readonly string[]): Promise<boolean> {
     const image = keys.length === 0 ? undefined : await inspectImage(this.#engine, id);
     const variants = image === undefined ? [] : await variantsOf(this.#engine, image);

@@ -35,6 +35,7 @@ export class ImageFetch implements SharedImage {
   /** The blobs that this fetch protects from eviction until it ends. */
   readonly #held = new Set<Blob>();
   #root: Manifest | undefined;
+  /** The first error of the temporary registry. It explains a failed pull better than the engine's own error. */
   #failure = '';
 
   constructor(
@@ -62,7 +63,10 @@ export class ImageFetch implements SharedImage {
     return this.#sizes.has(digest) ? this.#ports.store.get(digest) : undefined;
   }
 
-  /** Fetches the image, and resolves with the temporary digest reference under which the engine has it. Rejects with an `EngineError`. */
+  /**
+   * Fetches the image into the engine. Resolves with the temporary digest reference under which the engine has the image (`pulled`), and
+   * with the blobs to serve to other nodes (`packed`; see `#packed`). Rejects with an `EngineError`.
+   */
   async run(): Promise<{ readonly pulled: string; readonly packed: PackedImage | undefined }> {
     const following = new AbortController();
     const scope = firstToEnd([this.#scope, following.signal]);
@@ -93,7 +97,7 @@ export class ImageFetch implements SharedImage {
   async #loadSkippedLayers(pulled: string, root: Manifest): Promise<void> {
     const { engine } = this.#ports;
     const image = await inspectImage(engine, pulled);
-    // `variantsOf` lists the platforms whose content the engine has. If there is one, nothing was skipped.
+    // `variantsOf` lists the platforms whose content the engine has. If it lists any platform, no layer was skipped.
     if (image === undefined || (await variantsOf(engine, image)).length > 0) return;
     const skipped: Blob[] = [];
     for (const { digest } of [...this.#manifests.values()].flatMap(({ layers }) => layers)) {
@@ -137,7 +141,10 @@ export class ImageFetch implements SharedImage {
       this.#sizes.set(part.digest, part.size);
   }
 
-  /** Resolves with a manifest of the image. Those of an index are fetched when the engine requests them, so other platforms' never are. */
+  /**
+   * Resolves with a manifest of the image, or undefined for any other digest. A manifest that a multi-platform index lists is fetched
+   * only when the engine requests it, so the manifests of other platforms are never fetched.
+   */
   async #manifest(digest: string): Promise<Manifest | undefined> {
     const known = this.#manifests.get(digest);
     const isListed = [...this.#manifests.values()].some(({ manifests }) =>

@@ -46,11 +46,11 @@ export interface ImageListener {
 }
 
 /**
- * The header that lists which pieces of a blob are present (`Blob.pieces`). Blobs are transferred in pieces, whose size depends on the
- * blob's. A chunk is the largest piece size, and the header is absent if the pieces have that size.
+ * The header that lists which pieces of a blob are present (`Blob.pieces`). Blobs are transferred in pieces, and the piece size grows
+ * with the blob's size. A chunk is a part of the largest piece size. This header is absent if the blob's pieces are as large as chunks.
  */
 export const piecesHeader = 'natswarm-pieces';
-/** The header that lists which chunks are present (`Blob.chunks`). It is always sent, because a layer of many GB has no other. */
+/** The header that lists which chunks are present (`Blob.chunks`). It is always sent, whereas a layer of many GB lacks `piecesHeader`. */
 export const chunksHeader = 'natswarm-chunks';
 /** The HTTP status for an image that may come from a registry. */
 export const unknownOriginStatus = 409;
@@ -111,6 +111,7 @@ export async function listenForImages(options: ImageListenerOptions): Promise<Im
   };
 }
 
+/** Answers the image requests of other nodes, within the limits on concurrent downloads and on the upload rate. */
 class Sender {
   readonly #options: ImageListenerOptions;
   readonly #pace: TokenBucket | undefined;
@@ -126,6 +127,13 @@ class Sender {
       );
   }
 
+  /**
+   * Sends a manifest or blob. It refuses, in this order:
+   * - 403 if the peer is not a node of the cluster, 404 for an unknown route, and 403 if the ticket is not valid for the image;
+   * - 503 if too many downloads are running, or if the image's export is still running;
+   * - the status from `#rootOf` if the export has failed;
+   * - 503 if the root manifest is not available, and 404 if a requested blob is not available.
+   */
   async respond(req: IncomingMessage, res: ServerResponse): Promise<void> {
     const { memberOf, find } = this.#options;
     if (memberOf(req.socket as TLSSocket) === undefined) return refuse(res, 403);
@@ -166,6 +174,7 @@ class Sender {
     );
   }
 
+  /** Answers HEAD with the blob's present pieces, and GET with the requested bytes, or with 416 if this node lacks some of those bytes. */
   async #send(blob: Blob, req: IncomingMessage, res: ServerResponse): Promise<void> {
     const { digest, size, file } = blob;
     const headers = { 'docker-content-digest': digest, 'content-type': 'application/octet-stream' };
@@ -228,6 +237,7 @@ async function withinExportWait<T>(work: Promise<T>): Promise<T | undefined> {
   return Promise.race([work, late]).finally(() => end.abort());
 }
 
+/** Ends a response with this status and an empty body. */
 export function refuse(res: ServerResponse, status: number): void {
   res.writeHead(status, { 'content-length': 0 });
   res.end();

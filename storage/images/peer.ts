@@ -135,6 +135,7 @@ export class ImagePeer {
   }
 }
 
+/** Throws unless the response has the wanted status: `Busy` if a later retry may succeed, and otherwise `NotServed`. */
 function requireStatus(res: IncomingMessage, wanted: number): void {
   const { statusCode = 0 } = res;
   if (statusCode === wanted) return;

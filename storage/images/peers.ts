@@ -44,6 +44,7 @@ interface Candidate {
   readonly pieces: Map<string, { text: string; at: number }>;
 }
 
+/** A candidate in the form that `choosePieces` takes (`Holder`): the pieces that it has of one blob, and its current load. */
 interface Sender extends Holder {
   readonly candidate: Candidate;
 }
@@ -66,7 +67,7 @@ const requestsPerNode = { least: 2, most: 4 } as const;
 /** The target duration of a request, to which `runBytes` is adapted. */
 const runMs = { least: 3_000, most: 8_000 } as const;
 
-/** Fetches each blob in pieces from several nodes, and from those that are fetching it themselves. */
+/** Fetches each blob of an image in pieces from several nodes, including nodes that are still fetching the image themselves. */
 export class ImagePeers {
   readonly #options: ImagePeersOptions;
   readonly #candidates = new Map<string, Candidate>();
@@ -143,7 +144,7 @@ export class ImagePeers {
     throw this.#failure();
   }
 
-  /** Fetches what is missing of a blob. Resolves when its bytes are those of its digest; rejects with an `EngineError`. */
+  /** Fetches a blob's missing pieces. Resolves when the blob matches its digest, and rejects with an `EngineError`. */
   async fetch(blob: Blob, scope: AbortSignal): Promise<void> {
     const senders = new Set<string>();
     await this.#fetchAll(blob, senders, undefined, scope);
@@ -251,7 +252,10 @@ export class ImagePeers {
     return choosePieces(own, holders, this.#share());
   }
 
-  /** Returns this node's position among those that are fetching the image. Each prefers other pieces, so that they can exchange them. */
+  /**
+   * Returns this node's position among the nodes that are fetching the image. Each position prefers different pieces, so that the nodes
+   * can then exchange pieces with each other.
+   */
   #share(): PieceShare {
     const { nodeId } = this.#options;
     const partial = this.#usable().filter(({ peer }) => peer.source.isPart === true);
@@ -278,6 +282,7 @@ export class ImagePeers {
     return known.text;
   }
 
+  /** Returns the candidates that have not failed too often. With `only`, just the node with that ID is considered. */
   #usable(only?: string): readonly Candidate[] {
     return [...this.#candidates.values()].filter(
       ({ failures, peer }) =>
@@ -285,6 +290,10 @@ export class ImagePeers {
     );
   }
 
+  /**
+   * Records a failed request, and starts the node's backoff. `Busy` does not count as a failure, `NotServed` makes the node unusable at
+   * once, and any other error counts as one failure.
+   */
   #failed(candidate: Candidate, error: unknown): void {
     const isBusy = error instanceof Busy;
     if (isBusy) candidate.refusals += 1;

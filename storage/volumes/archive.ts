@@ -7,7 +7,7 @@ import { attributeRefused, copyingVolume, fillingVolume } from './sandbox.ts';
 
 const tar = ['tar', '--numeric-owner', '--xattrs', '--xattrs-include=*', '--file=-'];
 
-/** Detects a truncated tar archive. Every complete one ends with 1,024 zeros, but tar itself accepts one that is cut between two files. */
+/** Detects a truncated tar archive. A complete archive ends with 1,024 zero bytes, but tar also accepts an archive cut between files. */
 export class Trailer {
   #zeros = 0;
 
@@ -45,7 +45,7 @@ export async function* gunzipped(input: Readable): AsyncGenerator<Uint8Array> {
     yield head;
     yield* chunks;
   }
-  // an error ends the iteration
+  // The callback can ignore errors, because the iteration throws them.
   yield* isGzip(head) ? pipeline(whole(), createGunzip(), () => undefined) : whole();
 }
 
@@ -67,7 +67,8 @@ export const listArchive = (scope: AbortSignal): Launched =>
 
 /**
  * Starts tar in a sandbox, to extract the archive on its stdin into a directory.
- * @param hasProtectedAttributes whether tar gets `CAP_SYS_ADMIN`, which some extended attributes need. Without it, such a one is an error.
+ * @param hasProtectedAttributes whether tar gets `CAP_SYS_ADMIN`, which it needs to set protected extended attributes. Without that
+ * capability, a protected attribute in the archive fails the extraction.
  */
 export const extractInto = (
   cwd: string,
@@ -78,11 +79,11 @@ export const extractInto = (
     cwd,
     scope,
     sandbox: fillingVolume(hasProtectedAttributes),
-    // tar itself only warns
+    // tar only warns about an attribute that it cannot set, so the warning is turned into a failure.
     giveUpOn: hasProtectedAttributes ? undefined : attributeRefused,
   });
 
-/** Returns a directory as a tar stream, which fails if tar does. */
+/** Returns a directory as a tar stream. The stream fails if tar fails. `mayChange` tolerates files that change while tar reads them. */
 export function archiveOf(cwd: string, mayChange: boolean): ByteStream {
   const end = new AbortController();
   const { stdout, done } = launch([...tar, '--create', '--sparse', '.'], {

@@ -38,7 +38,7 @@ const stageFailuresMax = 256;
 /** What the backups of a node share. */
 export interface BackupHost {
   readonly freezer: Freezer;
-  /** Bounds the first passes of `pause`, because recovery starts all its jobs at the same time. */
+  /** Limits how many backups with the method `pause` prepare (make their first pass) at once, because recovery starts all jobs together. */
   readonly livePasses: Queue;
   /** The jobs whose next attempt runs without a stage (a local copy; see `stage.ts`), by service ID, with the reason. */
   readonly stageFailures: Map<string, string>;
@@ -51,6 +51,9 @@ export interface BackupHost {
  *
  * The plan's method decides how the files are read: `live` while the containers run, `pause` while they are frozen, and `stop` while the
  * services are stopped. The other methods save the output of a dump command.
+ *
+ * The first pass uploads the files while the containers run. A rehearsal then copies the changes, still without downtime. The stage is
+ * the local copy that receives the changes, so that they can be uploaded after the downtime.
  */
 export class BackupController implements Controller {
   readonly #context: StorageTask & BackupHost;
@@ -69,7 +72,7 @@ export class BackupController implements Controller {
   async prepare(scope: AbortSignal): Promise<ContainerStatus> {
     const { engine, task, files, livePasses, stageFailures } = this.#context;
     const { volumes, method } = this.#plan;
-    // Refuse a copy from which the volume was moved away. Its snapshot would become the latest one in the volume's history.
+    // Refuse this node's copy if the volume has moved to another node. A snapshot of the outdated copy would become the latest backup.
     await requireUnmarked(engine, task);
     const [secret] = (await files(scope)).files ?? [];
     const common = {
@@ -102,12 +105,12 @@ export class BackupController implements Controller {
   async wait(scope: AbortSignal): Promise<ContainerExit> {
     assert(this.#backups.length > 0, 'the backup was not started');
     try {
-      // nothing expires before all volumes have their snapshot of this run
+      // Each commit returns a function that applies the retention. Those run later, so nothing expires before all volumes are committed.
       const retentions = await mapConcurrently(this.#backups, scope, (backup, childScope) =>
         backup.commit(childScope),
       );
       this.#context.stageFailures.delete(this.#context.task.serviceId);
-      // If the backup has left out a disk, the run fails before the retention applies, because only older snapshots may have its files.
+      // If the backup has left out a disk, the run fails before the retention applies: only older snapshots may have that disk's files.
       const omissions = await mapConcurrently(this.#backups, scope, (backup) =>
         backup.checkOmissions(),
       );
@@ -174,7 +177,11 @@ export class BackupController implements Controller {
       await withPrograms(scope, (childScope) => this.#take(childScope, false), limit);
   }
 
-  /** Returns the downtime limit. Exceeding it is a final error, because a retry would only repeat the downtime. */
+  /**
+   * Returns the downtime limit; the method `live` has none. Exceeding the limit is a final error, because a retry would only repeat the
+   * downtime.
+   * @param verb for the error message: "would need" in a rehearsal, and otherwise "needs"
+   */
   #downtimeLimit(verb: string): Limit {
     const { method, maxDowntimeMs = 0 } = this.#plan;
     const what = method === 'pause' ? 'a freeze of more than' : 'more than the maximum downtime of';
@@ -211,7 +218,7 @@ export class BackupController implements Controller {
       );
   }
 
-  /** Copies the last changes once the volume's containers have stopped. Fails if one has started meanwhile, because it may have written. */
+  /** Copies the last changes once the volume's containers have stopped. Fails if a container started meanwhile, as it may have written. */
   async #takeStopped(scope: AbortSignal): Promise<void> {
     const [{ engine }, { volume }] = [this.#context, this.#plan];
     await untilUnused(engine, volume, stopTimeoutMs, scope);

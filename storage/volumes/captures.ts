@@ -16,14 +16,18 @@ import { Stage } from './stage.ts';
 
 /** A strategy by which a backup obtains a volume's files as of one moment. The volume's users are the containers that mount it. */
 export interface Capture {
-  /** Does all that is possible while the volume's users run. */
+  /** Does the work that needs no downtime, such as the first pass: an upload of all files while the volume's users run. */
   prepare(scope: AbortSignal): Promise<void>;
-  /** Takes what has changed since. Unless the users are frozen or stopped, it is a rehearsal, which leaves less for the next call. */
+  /**
+   * Copies what has changed since the previous step. `isQuiesced` means that the users are frozen or stopped. Otherwise the call is a
+   * rehearsal, which leaves less to copy for the next call.
+   */
   take(scope: AbortSignal, isQuiesced: boolean): Promise<void>;
-  /** Stores what was taken last. */
+  /** Stores the result of the last `take` as a snapshot, if that is still necessary, and returns the snapshot. */
   finish(scope: AbortSignal): Promise<Captured>;
 }
 
+/** The snapshot that holds the backup, with the tags to add when it is committed. */
 export interface Captured {
   readonly id: string;
   readonly tags: readonly string[];
@@ -60,12 +64,12 @@ async function saveTree(
   return { id, tags: isEmpty ? [snapshotTags.empty] : [] };
 }
 
-/** Uploads the files while their users run. Resolves with undefined if there are none. */
+/** Uploads the files while their users run, and touches the files that changed meanwhile. Resolves with undefined for an empty volume. */
 async function firstPass(source: CaptureSource, scope: AbortSignal): Promise<Saved | undefined> {
   const { repository, dir, parent } = source;
   if (await isEmptyDir(dir)) return undefined;
   const since = `@${Math.floor(Date.now() / 1_000) - 1}`;
-  // Later passes find changes by file times. A write through mmap updates them only if the page was clean, so all pages are flushed.
+  // Later passes find changes by file times. A write through mmap updates the times only if the page was clean, so all pages are flushed.
   await flushDisk(dir, scope);
   const tags = [...source.tags, snapshotTags.firstPass, `root=${await ownerOf(dir)}`];
   const saved = await repository.saveLive(
@@ -89,8 +93,8 @@ export function liveCapture(source: CaptureSource): Capture {
     take: async () => undefined,
     async finish(scope) {
       if (first !== undefined && first.error === undefined) return { id: first.id, tags: [] };
-      // The first pass found no files or had an error, so a second one runs. A file that was merely deleted during the first is gone now,
-      // whereas one that cannot be read fails the backup.
+      // The first pass found no files or had an error, so a second pass runs. A file that was deleted during the first pass causes no
+      // error in the second pass, whereas an unreadable file fails the backup.
       return saveTree(source, source.dir, { parent: first?.id, stallMs: stallMs.running }, scope);
     },
   };
@@ -146,6 +150,11 @@ export class DirectoryCapture implements Capture {
       );
   }
 
+  /**
+   * - A rehearsal copies the changes to the stage. If that fails, the stage is given up.
+   * - Without a stage, restic reads the volume directly.
+   * - With a stage and quiesced users, the last changes are copied to the stage. A failure is then a `StageError`.
+   */
   async take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
     if (!isQuiesced) await this.#tryOnStage(scope, (stage) => stage.rehearse(scope));
     if (this.#stage === undefined) await this.#takeDirectly(scope, isQuiesced);
@@ -153,9 +162,11 @@ export class DirectoryCapture implements Capture {
   }
 
   /**
-   * Uploads the stage in two passes, so that restic's file counts prove that it never read an empty placeholder or skipped a copy. The base
-   * snapshot has only the placeholders, which must all count as unmodified since the first pass. The copies are then added to the tree,
-   * and restic must read each of them, because the base has nothing at their paths.
+   * Uploads the stage in two passes, so that restic's file counts prove that it never read an empty placeholder or skipped a copy.
+   * - The first snapshot (`base`) has only the placeholders. restic must count them all as unmodified since the first pass.
+   * - The copies are then added to the tree. restic must count them all as added, because `base` has nothing at their paths.
+   *
+   * Without placeholders there is nothing to prove, and the tree is saved in one pass.
    */
   async finish(scope: AbortSignal): Promise<Captured> {
     if (this.#taken !== undefined) return this.#taken;
@@ -170,7 +181,7 @@ export class DirectoryCapture implements Capture {
     return saveTree(this.#source, stage.tree, { stallMs: stallMs.running }, scope);
   }
 
-  /** Copies the changes to the stage. If there are none and the first pass had no error, its snapshot already is the backup. */
+  /** Copies the changes to the stage. If nothing has changed and the first pass had no error, the first pass's snapshot is the backup. */
   async #takeChanges(stage: Stage, scope: AbortSignal): Promise<void> {
     const first = this.#first;
     const isChanged = await stage.list(scope);

@@ -23,12 +23,12 @@ export interface Dump extends Pick<Launched, 'stdout' | 'done'> {
   readonly warning?: string;
 }
 
-/** Shells that report a failure anywhere in a pipeline. Debian 12's sh does not. */
+/** Shells that report a failure anywhere in a pipeline. bash is the fallback, because Debian 12's sh lacks `pipefail`. */
 const strictShells = [
   ['sh', '-o', 'pipefail'],
   ['bash', '--posix', '-O', 'xpg_echo', '-o', 'pipefail'],
 ] as const;
-/** The exit code of a command whose reader, such as `head`, has had enough. */
+/** The exit code (SIGPIPE) of a command whose reader, such as `head`, has closed the pipe early. */
 const brokenPipe = 141;
 /** A script that kills the processes whose environment contains `$0`. */
 const endScript =
@@ -99,7 +99,7 @@ async function variablesOf(
   return variableValues(Config.Env ?? []).filter(({ text }) => !/^\/[a-z\d/:._-]*$/.test(text));
 }
 
-/** Returns the running container in which to dump: one of the plan's service, or else of the only service that uses the volume. */
+/** Returns a running container for the dump. It belongs to the plan's service, or else to the only service that uses the volume. */
 async function containerFor(
   engine: EngineClient,
   { volume, service }: BackupPlan,
@@ -157,7 +157,7 @@ export async function copyTarDump(
     tar.stdin.end();
   };
   await Promise.all([copy(), readListing(tar, matcher)]).catch(async (error: unknown) => {
-    // a command that has failed explains its broken output
+    // If the dump command has failed, throw its error, because that is the cause of the broken archive.
     if (dump.stdout.readableEnded) await dump.done;
     const text = errorText(error);
     const isZlib = (error as NodeJS.ErrnoException).code?.startsWith('Z_');

@@ -20,6 +20,7 @@ import { readNote, writeNote } from '../../engine/volume-notes.ts';
 /** How long containers that the leader has stopped may take to be gone, ms. */
 export const stopTimeoutMs = 2_000;
 
+/** Creates the `FailedPrecondition` error with which this node refuses an operation on a volume. */
 export const volumeRefusal = (text: string): Fault => daemonFault('FailedPrecondition', text);
 
 /** Returns the directory with a volume's files. Throws if the volume is missing, is not a local directory, or is hidden from the daemon. */
@@ -48,9 +49,11 @@ export function requirePlain(name: string, volume: EngineVolume | undefined): En
   );
 }
 
+/** Looks up a volume by name, and rejects unless it exists and is plain (see `requirePlain`). */
 export const plainVolume = async (engine: EngineClient, name: string): Promise<EngineVolume> =>
   requirePlain(name, await findStore(engine, name));
 
+/** Rejects unless the directory's file system has this many bytes free, plus a margin of 5%. */
 export async function requireSpace(dir: string, bytes: number): Promise<void> {
   const { free } = await spaceOf(dir);
   const needed = bytes * 1.05;
@@ -87,8 +90,9 @@ export async function untilUnused(
 type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
 
 /**
- * Erases a copy of a volume. It is the only function that does (`domain/orchestration/volume-placement/lifecycle.ts` decides when). It also removes the stopped
- * containers of past tasks that still refer to the volume. A tracked directory belongs to its user, and is only forgotten.
+ * Erases a copy of a volume. No other function erases copies; `domain/orchestration/volume-placement/lifecycle.ts` decides when to erase.
+ * The stopped containers of past tasks that still refer to the volume are removed too. A tracked directory (a bind-mounted host path)
+ * belongs to its user, so it is never erased, only forgotten.
  */
 export async function eraseVolume(
   engine: EngineClient,

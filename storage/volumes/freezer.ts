@@ -31,12 +31,17 @@ export class Freezer {
   /** Ends a freeze whose watchdog was killed. */
   async thaw(): Promise<void> {
     const frozen = this.#frozen.read();
-    // the engine refuses those that are not paused
+    // Failures are ignored, because the engine refuses to unpause a container that is not paused.
     await Promise.allSettled(frozen.map(({ id }) => unpauseContainer(this.#engine, id)));
     if (frozen.length > 0) this.#frozen.write([]);
   }
 
-  /** Runs the work while the volumes' writers are paused. Rejects if any of them could write before the work had finished. */
+  /**
+   * Runs the work while the volumes' writers (the containers that mount them read-write) are paused. Rejects, in this order of precedence:
+   * - with `why` if the watchdog has ended the freeze at the time limit;
+   * - if the watchdog has ended in any other way than by being released;
+   * - if the work has failed, or a writer could have written before the work had finished.
+   */
   async during<T>(
     volumes: readonly string[],
     { ms: limitMs = 0, why }: Limit,

@@ -37,6 +37,7 @@ export async function ownerOf(dir: string): Promise<string> {
   return `${uid}:${gid}:${mode & 0o7777}`;
 }
 
+/** Applies a `uid:gid:mode` from `ownerOf` to a directory. The default is root with mode 755. */
 export async function setOwner(dir: string, owner = ''): Promise<void> {
   const [uid = 0, gid = 0, mode = 0o755] = owner ? owner.split(':').map(Number) : [];
   await chown(dir, uid, gid);
@@ -47,6 +48,7 @@ export async function setOwner(dir: string, owner = ''): Promise<void> {
 const dirsDownTo = (relative: string): readonly string[] =>
   relative === '' ? [] : relative.split('/').map((_, i, parts) => parts.slice(0, i + 1).join('/'));
 
+/** Completes an archive's position in the volume (`root`) to a layout, by reading the current owners of the directories down to `top`. */
 export const layoutOf = async (root: ArchiveRoot, volumeDir: string): Promise<Layout> => ({
   ...root,
   owners: await Promise.all(dirsDownTo(root.top).map((dir) => ownerOf(join(volumeDir, dir)))),
@@ -56,6 +58,7 @@ export const layoutOf = async (root: ArchiveRoot, volumeDir: string): Promise<La
 export const layoutTag = (layout: Layout): string =>
   `layout=${Buffer.from(JSON.stringify(layout)).toString('base64url')}`;
 
+/** Decodes the layout in a snapshot's tags. Returns undefined if the snapshot has no layout tag. */
 export function layoutIn(snapshot: StoredSnapshot): Layout | undefined {
   const text = tagOf(snapshot, 'layout');
   return text
@@ -88,7 +91,7 @@ export async function eachFile(
   scope: AbortSignal,
   take: (file: FileEntry) => void,
 ): Promise<void> {
-  // files may vanish meanwhile
+  // Exit code 1 is tolerated, because files may vanish while find runs.
   const find = launch(['find', '.', '-xdev', '-type', 'f', '-printf', String.raw`%s %Ts %P\n`], {
     cwd,
     scope,

@@ -54,7 +54,7 @@ import { findStore } from './stores.ts';
 import { VolumeObserver } from './volume-observer.ts';
 import { VolumeSizes } from './volume-sizes.ts';
 
-/** Data is written to the volume `spare`, and then exchanged with `volume`. */
+/** Where incoming data goes. It is written to `spare`, a second volume beside `volume`, and the files of the two are then exchanged. */
 interface Destination {
   readonly spare: string;
   readonly volume: string;
@@ -64,8 +64,8 @@ interface Destination {
 type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
 
 /**
- * The spare suffix and transfer ID for a transfer that an earlier version began. Such a transfer names no spare, and has no step for the
- * exchange of a move. The node then uses a spare of its own, and erases it at the end, as the leader expects.
+ * The spare suffix and transfer ID for a transfer that an earlier version began. Such a transfer names no spare, and such a move has no
+ * separate `activate` step. The node therefore chooses the spare's name itself, and erases the spare at the end, as the leader expects.
  */
 const legacyTransferId = 'incoming';
 
@@ -80,8 +80,9 @@ export class LocalVolumes implements VolumeStorage {
   readonly #paths: PathClassifier;
   readonly #sizes = new VolumeSizes(systemClock, (dir) => diskUsage(dir, this.#forever));
   readonly #observer: VolumeObserver;
+  /** The streams of the imports that wait for their upload, by volume name. `open` hands each stream out once. */
   readonly #imports = new Map<string, ByteStream>();
-  /** Targets of moves that no restart of this machine has interrupted. */
+  /** The spares of the moves that this process has prepared. The spare of any other move may have been damaged by a power failure. */
   readonly #intactSpares = new Set<string>();
   readonly #forever = new AbortController().signal;
   #cachedDirs: { readonly dirs: EngineDirs; readonly until: number } | undefined;
@@ -123,6 +124,7 @@ export class LocalVolumes implements VolumeStorage {
     return (this.#usage ??= engineUsage(this.#engine).finally(() => (this.#usage = undefined)));
   }
 
+  /** Reports a volume's size and state. Like `list` and `run`, it first completes any exchange that a crash has interrupted. */
   async measure(name: string): Promise<Observation> {
     await this.#spares.recover();
     return this.#observer.observe(name);
@@ -166,6 +168,7 @@ export class LocalVolumes implements VolumeStorage {
       throw volumeRefusal(`volume ${name} has other data now`);
   }
 
+  /** Removes the volume's move mark, unless the mark is from a later move than the last move that the leader knows (`movedAt`). */
   async unmark(name: string, movedAt: number): Promise<void> {
     const volume = await findStore(this.#engine, name);
     if (volume && !isUnknownMove(await readMark(volume), movedAt)) await removeMark(volume);
@@ -193,7 +196,13 @@ export class LocalVolumes implements VolumeStorage {
     return stream;
   }
 
-  /** Runs one step of a transfer. `name` is the spare if the job has a `target`, and otherwise the volume itself. */
+  /**
+   * Runs one step of a transfer. `name` is the spare if the job has a `target`, and otherwise the volume itself.
+   * - `inspect` measures the source of a move, and `prepare` creates the spare on the target node.
+   * - `pull`, `import` and `restore` fill the spare: from another node, an uploaded archive, or a backup.
+   * - `activate` exchanges the spare's files with the volume's files.
+   * - `remove` erases a volume and its spare.
+   */
   async run(name: string, job: VolumeJob, run: JobRun): Promise<JobResult> {
     const { scope } = run;
     const to: Destination = job.target
@@ -213,7 +222,7 @@ export class LocalVolumes implements VolumeStorage {
         return this.#pull(to, job, run);
       case 'import':
         return this.#fillSpare(to, scope, async ({ Mountpoint }) => {
-          // an archive need not have an entry for its root
+          // An archive need not have an entry for its root directory, so the spare starts with the owner of the volume that it replaces.
           if (presentDir) await setOwner(Mountpoint, await ownerOf(presentDir));
           await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
           return {};
@@ -244,7 +253,7 @@ export class LocalVolumes implements VolumeStorage {
     const volume = await plainVolume(this.#engine, name);
     const [dir, at] = [directoryOf(name, volume), Date.now()];
     await requireRsync('source', scope);
-    // only the first write to a clean page of a mapped file changes the file's times
+    // Later passes find changes by file times. A write through mmap updates the times only if the page was clean, so flush all pages.
     await flushDisk(dir, scope);
     const summary = await summarize(dir, scope);
     return {
@@ -285,7 +294,7 @@ export class LocalVolumes implements VolumeStorage {
   /** Copies the volume from the source node into the spare, in one rsync pass. */
   async #pull(to: Destination, job: JobOf<'pull'>, run: JobRun): Promise<JobResult> {
     const isLegacyTransfer = to.transferId === legacyTransferId;
-    // an earlier version of this node may have begun the move
+    // If an earlier version of this node began the move, the spare may not exist yet.
     const spare = await (isLegacyTransfer
       ? this.#spares.create(to.spare, to.volume, {})
       : this.#spares.get(to.spare, to.volume));

@@ -83,23 +83,25 @@ export function launch(
   child.stdout.on('close', () => child.stdout.readableEnded || stdout.end());
   const done = child.ended.then((exit) => {
     if (giveUpOn?.test(exit.stderr)) throw failure(name, exit);
-    // even a tolerated exit code may stand for a killed child
+    // This is checked before `tolerated`, because even a tolerated exit code may mean that the kernel has killed a child of the program.
     if (exit.code !== 0 && oomKills() > killsBefore)
       throw new Error(`${name} failed because the node ran out of memory`, {
         cause: { code: exit.code, isOutOfMemory: true },
       });
     requireSuccess(name, exit, tolerated);
   });
-  // callers may read the output first
+  // Avoids an unhandled rejection, because callers may read the output before they await `done`.
   done.catch(() => undefined);
   return { stdin: child.stdin, stdout, channel: child.stdio[3] as Socket, done };
 }
 
+/** Runs a program without input, and resolves with its stdout. Rejects if the program fails. */
 export const outputOf = async (
   command: readonly string[],
   options: LaunchOptions,
 ): Promise<string> => readOutput(launch(command, options));
 
+/** Closes a launched program's stdin, and resolves with its stdout once the program has succeeded. */
 export async function readOutput({ stdin, stdout, done }: Launched): Promise<string> {
   stdin.end();
   return (await Promise.all([text(stdout), done]))[0];
@@ -111,8 +113,8 @@ export const writeTo = (stream: Writable, data: Uint8Array): Promise<void> =>
   });
 
 /**
- * Runs work in a child scope that is aborted afterwards, which stops its programs. Fails with `why` after `ms`; `extend` restarts that
- * timer.
+ * Runs work in a child scope. That scope is aborted when the work ends, which stops any programs that the work has launched.
+ * After `ms`, the scope is aborted and the work fails with `why`. The work can call `extend` to restart that timer.
  */
 export async function withPrograms<T>(
   scope: AbortSignal,
@@ -132,12 +134,13 @@ export async function withPrograms<T>(
   }
 }
 
+/** Writes all cached changes of the file system that contains `dir` to the disk. */
 export const flushDisk = (dir: string, scope: AbortSignal): Promise<unknown> =>
   outputOf(['sync', '--file-system', dir], { scope });
 
 /** Runs du and resolves with its output. Files that vanish meanwhile make du fail, which is tolerated; they are not counted. */
 async function du(path: string, flags: readonly string[], scope: AbortSignal): Promise<string> {
-  // -x also omits the files of an overlay file system
+  // -x skips other file systems. It is passed only if something is mounted below, because it also omits an overlay file system's files.
   const oneFileSystem = (await mountsBelow(path)).length > 0 ? ['-x'] : [];
   return outputOf(['du', ...flags, ...oneFileSystem, '--', path], { scope, tolerated: 1 });
 }

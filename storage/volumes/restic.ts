@@ -63,7 +63,7 @@ const bucketCreationMs = 2_000;
 
 export interface SaveOptions {
   readonly tags: readonly string[];
-  /** A directory, or a function that writes to restic. restic stores nothing unless it resolves. */
+  /** A directory, or a function that writes to restic's stdin. restic stores nothing unless that function resolves. */
   readonly source: string | ((restic: Launched) => Promise<unknown>);
   /** The snapshot whose unchanged files need not be read. */
   readonly parent?: string | undefined;
@@ -84,15 +84,19 @@ export interface RemoteRestic {
   readonly launch: typeof launch;
 }
 
+/** Reports whether an error of restic means that the repository does not exist. */
 export const isAbsentRepository = (error: unknown): boolean =>
   /does not exist|Is there a repository/.test(errorText(error));
 
-/** The creations that are in progress, by location. Until one ends, its repository looks damaged. */
+/** The running `restic init` calls, by repository location. A repository looks damaged until its creation has ended. */
 const creations = new Map<string, Promise<unknown>>();
 
 /** The restic repository of one volume. Call `open` before any other method. */
 export class Repository {
-  /** The environments to try, the current one first. The others open a repository that has an earlier password or name. */
+  /**
+   * The interpretations of the secret, each as restic's environment variables. The first is the current interpretation. The others open
+   * a repository that has an earlier password or name.
+   */
   readonly #readings: ResticSettings['readings'];
   /** The PEM certificates of a private CA, or ''. */
   readonly #caCertificates: string;
@@ -116,7 +120,7 @@ export class Repository {
 
   /**
    * Opens the repository, or creates it if `mayCreate`, and resolves with its snapshots. It tries each interpretation of the secret
-   * (`readings`), and rejects with the error of the first, current one.
+   * (`#readings`), and later commands use the interpretation that worked. If all fail, it rejects with the error of the first attempt.
    */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
     return withPrograms(
@@ -132,7 +136,8 @@ export class Repository {
             failure ??= error;
           }
         }
-        // Two creations at once damage a repository for good, and the successor of a cancelled backup may be at it already.
+        // Two concurrent creations damage a repository permanently. Another backup, such as the successor of a cancelled backup, may have
+        // begun a creation meanwhile. In that case `open` starts over, which waits for that creation.
         if (!mayCreate || own.aborted) throw failure;
         if (creations.has(this.#location)) return this.open(own, true);
         this.#env = this.#readings[0];
@@ -167,7 +172,7 @@ export class Repository {
 
   /**
    * Runs `restic init`, which also creates a missing bucket. If several backups do that at once, all but one fail, and a second attempt
-   * finds the bucket. It rejects with the first error, because the second may only describe what the first attempt has left.
+   * finds the bucket. If both attempts fail, the first error is thrown, because the second error may only describe the first's leftovers.
    */
   async #init(scope: AbortSignal, mayRetry: boolean): Promise<void> {
     const attempt = (): Promise<string> => this.#run(['init'], scope, { giveUpOn: fatalOpenError });
@@ -191,12 +196,12 @@ export class Repository {
     }));
   }
 
-  /** Clears the locks of interrupted runs. */
+  /** Clears the locks of interrupted runs. Does nothing if a lock belongs to a restic process that still runs on this host. */
   async unlock(scope: AbortSignal): Promise<void> {
     const clear = async (own: AbortSignal): Promise<void> => {
       const ids = (await this.#run(['list', 'locks', '--no-lock'], own)).match(/^\w+$/gm) ?? [];
       for (const id of ids.slice(0, locksReadMax)) {
-        // its holder may have removed it since
+        // The lock's holder may have removed the lock since it was listed.
         const lock = await this.#run(['cat', 'lock', '--no-lock', id], own).catch(() => '{}');
         if (await isHeldHere(lock)) return;
       }
@@ -310,24 +315,25 @@ export class Repository {
     );
   }
 
-  /** Removes snapshots, and checks the repository. Resolves with a warning if they could not be removed. */
+  /** Removes snapshots, and checks the repository. Resolves with a warning if the removal fails, and rejects if the check fails. */
   async expire(ids: readonly string[], scope: AbortSignal): Promise<string | undefined> {
     const failure = await this.forget(ids, scope).then(
       () => undefined,
       (error: unknown) => `expired snapshots were not removed: ${errorText(error)}`,
     );
-    // a prune that succeeds has checked the same
+    // A successful prune has already verified what `restic check` would verify.
     if (failure !== undefined || ids.length === 0) await this.#check(scope);
     return failure;
   }
 
+  /** Deletes snapshots and prunes their data. One call deletes at most `snapshotsListedMax` snapshots, and ignores further IDs. */
   async forget(ids: readonly string[], scope: AbortSignal): Promise<void> {
     if (ids.length > 0)
       await this.#run(
         ['forget', '--prune', ...ids.slice(0, limits.snapshotsListedMax)],
         scope,
       ).catch((error: unknown) => {
-        // an append-only server refuses each of them
+        // An append-only server refuses every deletion with status 403.
         throw forbidden.test(errorText(error)) ? new Error('the server refuses deletions') : error;
       });
   }
@@ -387,6 +393,8 @@ export class Repository {
   /**
    * Returns the sandbox's view of the file system. With SFTP, restic sees everything, because the node's ssh configuration may name any
    * file.
+   * @param repository restic's access to the repository, if that is a local directory
+   * @param volume restic's access to the volume, if the command needs the volume
    */
   #sandboxView(repository: Access, volume?: Access): Pick<Sandbox, 'root' | 'hidesMounts'> {
     const { RESTIC_REPOSITORY: location = '', RESTIC_CACERT } = this.#env;
@@ -429,7 +437,7 @@ export class Repository {
       name: 'restic',
     });
     const done = restic.done.catch((error: unknown) => {
-      // not the whole exit, whose output may have credentials
+      // The cause has only these two fields of the exit, because the program's output may contain credentials.
       const cause = { code: exitCodeIn(error), isOutOfMemory: isOutOfMemory(error) };
       throw new Error(withoutCredentials(resticErrorMessage(errorText(error))), { cause });
     });

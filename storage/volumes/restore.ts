@@ -22,12 +22,14 @@ import { withPrograms, writeTo } from './programs.ts';
 import { Repository } from './restic.ts';
 import { newScratch, removeTree } from './scratch.ts';
 
+/** The parameters of one restore attempt. */
 export interface Restore extends JobRun {
   readonly job: Extract<VolumeJob, { do: 'restore' }>;
   /** The volume that is to be replaced, and its directory if it exists. */
   readonly volume: string;
   readonly presentDir: string | undefined;
   readonly spare: EngineVolume;
+  /** Whether restic and tar get `CAP_SYS_ADMIN`, which they need to set extended attributes such as `trusted.*`. */
   readonly hasProtectedAttributes: boolean;
 }
 
@@ -67,7 +69,8 @@ export async function restoreSnapshot(restore: Restore): Promise<JobResult> {
       warning:
         'the snapshot is the first pass of a failed backup, so its files may be inconsistent with each other. Check the data',
     };
-  // The restored files take over the data ID (`history`) of the backed-up volume. A dump does not, because it is not the volume's data.
+  // The data ID identifies a volume's contents, and `history` is the data ID of the backed-up volume. Restored files inherit that ID,
+  // in a note (a small value stored beside the files). A plain dump gets no data ID, because a dump is not the volume's data.
   if (method !== 'dump' && isDataId(snapshot.history))
     await writeNote(spare, 'id', snapshot.history);
   return result;
@@ -97,6 +100,10 @@ function emptySnapshotWarning(snapshots: readonly Snapshot[]): JobResult {
     : {};
 }
 
+/**
+ * Extracts the tar archive of a `dump-tar` backup, and moves its files into the spare according to the layout, which records the
+ * volume's directory that the files belong in. Without a known layout, the files go to the root, and the result has a warning.
+ */
 async function restoreArchive(
   repository: Repository,
   snapshot: Snapshot,
