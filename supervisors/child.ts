@@ -34,6 +34,7 @@ export interface ActorSpec<T extends AnyActorLogic = AnyActorLogic> {
   readonly phase?: () => string | undefined;
 }
 
+/** Returns a child's address in the supervision tree: its supervisor's address, a slash, and the child's ID. */
 export const addressOf = (ports: ChildPorts, id: string): string =>
   ports.address === undefined || ports.address === '' ? id : `${ports.address}/${id}`;
 
@@ -74,7 +75,10 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
     this.actor.start();
   }
 
-  /** Stops the actor. Returns undefined if there is nothing to wait for, or a promise of its close or timeout, which never rejects. */
+  /**
+   * Stops the actor. Returns undefined if the actor has registered nothing with `closing`. Otherwise returns a promise that resolves when
+   * all registered promises have settled or the stop limit has passed. That promise never rejects.
+   */
   stop(): Promise<void> | undefined {
     if (!this.#over) this.#end();
     this.actor.stop();

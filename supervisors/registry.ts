@@ -4,6 +4,7 @@ export interface ChildActor {
   getSnapshot(): { readonly status: string; readonly value?: unknown; readonly output?: unknown };
 }
 
+/** One actor in the output of `natswarm tree`. */
 export interface TreeLine {
   readonly address: string;
   /** The address of its supervisor, or '' for the daemon's own supervisor. */
@@ -12,10 +13,10 @@ export interface TreeLine {
   readonly state: string;
   /** Phase of the actor's object, such as `updating`, if the actor knows it. */
   readonly phase?: string;
-  /** The clock's time at which this incarnation began, or at which the last one failed; ms. */
+  /** The clock's time at which this incarnation (one run between restarts) began, or at which the last incarnation failed; ms. */
   readonly since: number;
   readonly restarts: number;
-  /** Why the last one failed; '' while none has. */
+  /** The error of the most recent failure; '' if the actor has never failed. */
   readonly lastError: string;
   /** Events that wait for the actor; only actors with their own queue have this. */
   readonly mailbox?: number;
@@ -68,6 +69,7 @@ export class Registry {
     this.#failures.set(address, { restarts, since: now, lastError });
   }
 
+  /** Drops the failure history of an actor that is no longer supervised. */
   forget(address: string): void {
     this.#failures.delete(address);
   }

@@ -11,7 +11,10 @@ import { containersUsing, mountsOfStore } from './stores.ts';
 
 const statOf = (path: string): Promise<Stats | undefined> => stat(path).catch(() => undefined);
 
-/** Rejects if a backup of the directory would miss what its services write. */
+/**
+ * Rejects if a backup of the directory would miss what its services write. That happens if the daemon cannot see one of its mounts, or if
+ * the host path was replaced after a container started, because the container's bind mount then still refers to the old files.
+ */
 export async function requireSameFiles(
   engine: EngineClient,
   { Name, Mountpoint }: EngineVolume,
@@ -20,7 +23,7 @@ export async function requireSameFiles(
   for (const container of await containersUsing(engine, Name)) {
     const { State } = (await inspectContainer(engine, container.Id).catch(() => undefined)) ?? {};
     const [pid, startedAt] = [State?.Pid ?? 0, Date.parse(State?.StartedAt ?? '')];
-    // the engine may have other process IDs than the daemon
+    // Skip the container unless the PID really is its process. The engine may be in another PID namespace than the daemon.
     const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
     if (!cgroups.includes(container.Id)) continue;
     const replaced: (typeof container.Mounts)[number][] = [];
@@ -29,8 +32,8 @@ export async function requireSameFiles(
         if (await writesElsewhere(pid, mount.Source, mount.Destination, startedAt))
           replaced.push(mount);
     if (!mountsOfStore(container, Name).some((one) => replaced.includes(one))) continue;
-    // The advice covers all replaced mounts, because a restart loses the writes to each. It uses tar, because `docker cp` would
-    // mount and copy the node's files instead.
+    // The advice covers all replaced mounts, because a restart loses the writes to each of them. The advice uses tar, because
+    // `docker cp` would mount and copy the node's files instead of the container's files.
     const name = container.Names[0]?.slice(1) ?? container.Id;
     const save = `docker exec ${shellWord(name)} tar -c ${shellWords(replaced.map(({ Destination }) => Destination))} >saved.tar`;
     throw new Error(
@@ -55,7 +58,13 @@ export async function requireSameMounts(dir: string): Promise<void> {
     );
 }
 
-/** Reports whether a container's bind mount refers to other files than its source path now does, so that a backup would miss its writes. */
+/**
+ * Reports whether a container's bind mount refers to other files than its source path now does, so that a backup would miss its writes.
+ * - False if the source path is gone, or the container's mounts cannot be judged.
+ * - False if some mount of the container still has the source's inode.
+ * - True for a replaced directory.
+ * - For a replaced file, true only if the container has written to the old file, and the two files differ.
+ */
 async function writesElsewhere(
   pid: number,
   source: string,
@@ -66,11 +75,11 @@ async function writesElsewhere(
   const points = mounts.map(({ point }) => point);
   // Docker mounts /etc/hostname in every container. A process without it has changed its root, so its mounts cannot be judged.
   if (outside === undefined || !points.includes('/etc/hostname')) return false;
-  // the destination may lead through links, so any mount point counts
+  // All of the container's mount points are compared, because the destination path may lead through symbolic links.
   const inside = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
   if (inside.some((one) => one?.dev === outside.dev && one.ino === outside.ino)) return false;
   if (outside.isDirectory()) return true;
-  // editors replace a file. That loses nothing unless the container has written to the old one
+  // Editors save a file by replacing it. That loses nothing unless the container has written to the old file.
   const name = destination.slice(destination.lastIndexOf('/'));
   // The old file counts as written if it was modified after the container's start, or after the new file's creation if that is earlier.
   const since = Math.min(startedAt, outside.birthtimeMs || outside.mtimeMs);

@@ -11,13 +11,13 @@ export interface Sandbox {
   readonly capabilities: readonly string[];
   /** Adds `sys_admin` if the working directory has protected attributes, which a copy would otherwise silently lack. */
   readonly copiesAttributes?: boolean;
-  /** A private root file system. Without one, the program sees the node's. */
+  /** A private root file system. If absent, the program sees the node's file system. */
   readonly root?: Root;
-  /** If set, the program can neither see nor signal other processes. That is always so in a root that is offline. */
+  /** If set, the program can neither see nor signal other processes. Ignored with `root`, which isolates processes unless `isOnline`. */
   readonly isAlone?: boolean;
   /**
-   * If set, the program does not see what is mounted below its working directory. That is always so in a root. Options such as
-   * `--one-file-system` would also omit btrfs subvolumes, and the files of an overlay file system.
+   * If set, the program does not see what is mounted below its working directory. A private `root` always hides those mounts. A program's
+   * own option, such as `--one-file-system`, is no substitute: it would also omit btrfs subvolumes and an overlay file system's files.
    */
   readonly hidesMounts?: boolean;
 }
@@ -39,6 +39,7 @@ export const volumePath = '/natswarm-volume';
  * prevents writes.
  */
 export const readingFiles = ['dac_override'] as const;
+/** The capabilities for reading all files and changing their times. */
 export const touchingFiles = [...readingFiles, 'fowner'] as const;
 /** The capabilities for restoring owners, setgid bits, device nodes and file capabilities. */
 const creatingFiles = [...touchingFiles, 'chown', 'fsetid', 'mknod', 'setfcap'] as const;
@@ -63,6 +64,11 @@ export const withAttributeRetry = <T>(
     return copy(true);
   });
 
+/**
+ * The first of four sandboxes whose root shows only the volume:
+ * - `readingVolume` may read the files, and `copyingVolume` may also read protected attributes;
+ * - `touchingVolume` may change file times, and `fillingVolume` may create files with any owner and attributes.
+ */
 export const readingVolume: Sandbox = { capabilities: readingFiles, root: { volume: 'ro' } };
 export const copyingVolume: Sandbox = { ...readingVolume, copiesAttributes: true };
 export const touchingVolume: Sandbox = { capabilities: touchingFiles, root: { volume: 'rw' } };
@@ -71,7 +77,10 @@ export const fillingVolume = (hasProtectedAttributes: boolean): Sandbox => ({
   root: { volume: 'rw' },
 });
 
-/** Builds the root on top of /sys, which hides no path that is to be shown. Arguments: pairs of access and path, `--`, the command. */
+/**
+ * Builds the private root, and runs the command in it. The root is mounted over /sys, because no path that must be shown lies there.
+ * Arguments: pairs of access and path, then `--`, then the command.
+ */
 const rootScript = String.raw`
 show() {
   [ -e "$2" ] || return 0
@@ -101,7 +110,7 @@ const hideScript = 'mount --no-canonicalize --bind . "$PWD"; cd "$PWD"; exec "$@
 
 /**
  * The time limit, in seconds, of the search for protected attributes, which delays a copy during which services are stopped. A volume that
- * is too large for it counts as having such attributes.
+ * is too large to search within the limit counts as having such attributes.
  */
 const attributeSearchS = 1;
 /** Runs the command with only the capabilities in the shell variable `kept`. */

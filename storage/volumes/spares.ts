@@ -96,11 +96,14 @@ export class Spares {
     const spares = (await listStores(this.#engine)).filter(
       ({ Labels }) => Labels?.[spareLabels.of],
     );
-    // one that fails here fails again when the leader repeats its request
+    // Failures are ignored here. A failed exchange is tried again, and reports its error, when the leader repeats its request.
     await Promise.allSettled(spares.map((spare) => this.#complete(spare)));
   }
 
-  /** Exchanges the contents of the spare and the volume `of`, once for each transfer. It refuses only before it has changed anything. */
+  /**
+   * Exchanges the contents of the spare and the volume `of`. Repeating the call for the same transfer does not exchange them back.
+   * A refusal comes only before anything has changed. The result describes the target's new files, and its former files (`displaced`).
+   */
   async exchange(
     name: string,
     of: string,
@@ -156,7 +159,13 @@ export class Spares {
     await writeNote(spare, 'intent', JSON.stringify(intent));
   }
 
-  /** Carries out the exchange in the spare's intent note, if any. Each step can be repeated, and shows on the disk whether it is done. */
+  /**
+   * Carries out the exchange in the spare's intent note, if any. Each step can be repeated, and shows on the disk whether it is done:
+   * - the spare's files are renamed to the directory `incoming`;
+   * - the target's files are moved to the spare, and the target gets the note `transfer`;
+   * - `incoming` becomes the target's directory, unless the previous step had to copy the incoming files there already;
+   * - the notes `id` and `sent` follow their files, and the intent note is removed last.
+   */
   async #complete(spare: EngineVolume): Promise<void> {
     const text = await readNote(spare, 'intent');
     if (text === undefined) return;
@@ -177,7 +186,7 @@ export class Spares {
         : this.#displace(spare, target, incoming));
       await writeNote(target, 'transfer', transferId);
     }
-    // a deploy may have created an empty directory since
+    // An empty directory also counts as vacant, because a deploy may have created it after the target's files were moved away.
     const isVacant = !existsSync(target.Mountpoint) || (await isEmptyDir(target.Mountpoint));
     if (isVacant && existsSync(incoming) && !(await tryRename(incoming, target.Mountpoint)))
       await this.#mirror(incoming, target.Mountpoint);
@@ -190,7 +199,10 @@ export class Spares {
     await writeNote(spare, 'intent', undefined);
   }
 
-  /** Moves the target's files to the spare. A target that cannot be renamed gets the incoming ones in place. */
+  /**
+   * Moves the target's files to the spare. If the target's directory cannot be renamed, such as a mount point, its files are copied to the
+   * spare instead, and are then overwritten in place with the incoming files.
+   */
   async #displace(
     spare: EngineVolume,
     { Mountpoint: target }: EngineVolume,
@@ -207,7 +219,7 @@ export class Spares {
     if (existsSync(target)) await this.#mirror(incoming, target);
   }
 
-  /** Does for a single bind-mounted file what `#displace` does for a directory: saves it in the spare, and copies the new one over it. */
+  /** Like `#displace`, for a single bind-mounted file: saves the old file in the spare, and copies the incoming file over it. */
   async #swapFile(
     spare: EngineVolume,
     { Mountpoint: target }: EngineVolume,
@@ -226,7 +238,7 @@ export class Spares {
     await copy(file, target);
   }
 
-  /** Makes `to` an exact copy of `from` with rsync. It replaces a rename for a target on its own file system. */
+  /** Makes `to` an exact copy of `from` with rsync. This is the fallback for a rename, which cannot cross file systems. */
   async #mirror(from: string, to: string): Promise<void> {
     const scope = this.#forever;
     await mkdir(to, { recursive: true });
@@ -246,7 +258,7 @@ export class Spares {
 const holdsFile = async (spare: EngineVolume): Promise<boolean> =>
   (await readNote(spare, 'file')) !== undefined;
 
-/** Rejects unless the spare may replace the target. A file replaces a file or an empty directory, and a directory only a directory. */
+/** Rejects unless the spare may replace the target: both must be files or both directories, unless the target is missing or empty. */
 async function requireSameKind(
   spare: EngineVolume,
   target: EngineVolume | undefined,

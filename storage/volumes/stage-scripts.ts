@@ -1,21 +1,25 @@
 /*
  * The bash scripts of `Stage`, which builds a local stand-in for a volume so that its containers are paused only briefly for a backup.
- * The first pass is a restic snapshot taken while they run. A file that it already has gets a placeholder, which is a sparse file with
- * the same size and attributes. Every other file is copied.
+ * The first pass is a restic snapshot taken while the containers run. A file that the first pass has already stored gets a placeholder,
+ * which is a sparse file with the same size and attributes. Every other file is copied.
  *
  * Each script runs in the volume, with the stage's directory as `$1`. They work on sorted lists of records `VERSION \t DETAIL \t PATH \0`.
  *
- * A VERSION names one state of one inode. A write in the same clock tick need not change it, so while the volume's users run, only
- * versions count that are not newer than the time `$2`.
+ * A VERSION names one state of one inode: its type, mode, owner, mtime, size, device, inode number and ctime. A second write in the same
+ * clock tick may leave the version unchanged. So while the containers run, a version is trusted only if its ctime is not newer than the
+ * time `$2`. In the scripts that list and copy files, an empty `$2` means that the containers are paused or stopped.
  *
- * - `first`, `now`: the volume before the first pass, and at the last update. DETAIL is the size on the disk in KiB.
- * - `known`: the files of `first` that the first pass has, and that have a placeholder.
+ * - `first`: the volume's entries before the first pass. DETAIL is the size on the disk in KiB.
+ * - `now`: the volume's entries at the latest listing, in the same format. `unsorted` is `now` in the order of `find`.
+ * - `sides`: the files of `first` and the files of the first pass's snapshot in one list, sorted so that they can be compared.
+ * - `known`: the files of `first` that the first pass has stored in that same version, and that have a placeholder.
  * - `wanted`: the regular files that are to be copied next, with one path for each version.
- * - `plan`: the same, but DETAIL is the file that is to receive the version.
- * - `placeholders.list`, `copies.list`: the files that have received their versions, without PATH.
+ * - `plan`: like `wanted`, but DETAIL is the stage's file that is to receive the version.
+ * - `placeholders.list`, `copies.list`: the stage's files that have received their versions, without PATH.
+ * - `placeholders.links`, `copies.links`: like `plan`, with one record for each hard link to create in the final directory `tree`.
  */
 
-/** The number of files that one `cp` copies. Their descriptors lie above those of bash, and below the usual limit of 1,024. */
+/** One `cp` copies `size` files. Their file descriptors start above bash's own descriptors, and stay below the usual limit of 1,024. */
 export const batch = { size: 500, firstDescriptor: 300 } as const;
 
 const version = '%y %m %U %G %T@ %s %D %i %C@';
@@ -37,7 +41,7 @@ export const beginScript = `${prelude}
 { find . ! -type s $settled ${printRecord} || is_live; } | sort -zu >"$work/first"
 cd "$work"; touch known placeholders.list copies.list`;
 
-/** Lists the volume, and removes outdated copies. Prints something if the volume has changed since `first`. */
+/** Writes `now` and `wanted`, and removes outdated copies. Prints something if the volume has changed since `first`. */
 export const compareScript = `${prelude}
 find . ! -type s ${printRecord} >"$work/unsorted" || is_live
 cd "$work"; sort -zu unsorted >now
@@ -48,8 +52,9 @@ by_version -o 1.1,1.2 copies.list changed >kept; mv kept copies.list
 cmp -s first now || echo changed`;
 
 /**
- * Carries out the plan. A path may lead to another file at any moment, so `cp` reads from open descriptors. A copy is kept only if its
- * descriptor has the planned version afterwards. Each file of the plan is named after its descriptor.
+ * Returns the script that copies the files in `plan`, and adds them to the list `STORE.list`. A volume's path may lead to another file at
+ * any moment, so `cp` reads from open descriptors. A copy is kept only if the open file still has the planned version afterwards.
+ * `cp` names each copy after its source, so the plan names each receiving file after the descriptor's number.
  */
 const followPlan = (store: string, flag: string): string => `
 cut -z -f2- "$work/plan" >"$work/steps"
@@ -91,7 +96,7 @@ sed -n 's/^CapEff:\t/0x/p' /proc/self/status`;
 /** Succeeds if the file `$2` can be copied without taking space. */
 export const reflinkScript = 'cp --reflink=always -- "$2" "$1/probe" && rm "$1/probe"';
 
-/** Creates the tree's directories, and lists its files like a plan. A copy serves all paths of its version, so hard links stay whole. */
+/** Creates the tree's directories, and writes the `.links` lists. All paths of one version link to one copy, which keeps hard links. */
 export const layOutScript = `${prelude}
 cd "$work"
 by_version copies.list now | cut -z -f1,2,4- >copies.links

@@ -8,9 +8,9 @@ import { hasScratchSpace, removeTree } from './scratch.ts';
 import * as scripts from './stage-scripts.ts';
 import { bothSides, storedVersions } from './stored-versions.ts';
 
-/** A volume up to this size is copied whole, which is faster than the further runs of restic that placeholders need. */
+/** A volume up to this size is copied whole. That is faster than the additional restic runs that placeholders need. */
 const wholeBytesMax = 8e6;
-/** What an entry takes in the lists and directories of the stage. */
+/** The disk space that one file or directory is assumed to need in the stage's lists and directories. */
 const entryBytes = 1_024;
 /** The bit of `CAP_SYS_ADMIN`. */
 const sysAdminBit = 1 << 21;
@@ -22,8 +22,14 @@ type Store = 'placeholders' | 'copies';
  *
  * A backup begins with a first pass: a restic snapshot taken while the containers run. A file that has not changed since then gets a
  * placeholder, a sparse file with the same size and attributes, which restic does not read again. Every other file is copied.
- * The directory `tree` is built from both only once, from the listing that was made during the pause.
- * `stage-scripts.ts` describes the lists, such as `first`, `known` and `wanted`.
+ * The directory `tree`, which restic reads, is built once from the placeholders and copies, by the listing made during the pause.
+ *
+ * The steps are `begin`, the first pass, `createPlaceholders`, `rehearse`, then `list` and `copy` during the pause, and finally
+ * `beginTree` and `completeTree`. They communicate through list files, whose format `stage-scripts.ts` describes:
+ * - `first`: the volume's entries before the first pass, each with its version (its inode, size, times and other attributes);
+ * - `sides`: the files of `first` and the files of the first pass's snapshot, merged for comparison;
+ * - `known`: the files that the first pass has stored in the version that `first` lists;
+ * - `wanted`: the files that need a placeholder or copy next, and `plan`: the same files, each with its destination in the stage.
  */
 export class Stage {
   readonly tree: string;
@@ -45,7 +51,7 @@ export class Stage {
     await this.#run(scripts.beginScript, scope, { argument: await this.#settle(scope) });
   }
 
-  /** Makes placeholders for the files that the first pass has as `begin` listed them. */
+  /** Creates a placeholder for each file that the first pass has stored in the same version that `begin` listed. Skips small volumes. */
   async createPlaceholders(
     repository: Repository,
     firstPass: string,
@@ -53,7 +59,7 @@ export class Stage {
   ): Promise<void> {
     const { count, bytes, fileBytes } = await totalsOf(this.#file('first'));
     if (bytes + count * entryBytes <= wholeBytesMax) return;
-    // directories take their space both in the archive and in the tree
+    // Entries other than regular files count twice, because they take space both in the stage's tar archive and in the tree.
     if (!(await hasScratchSpace(this.#dir, count * entryBytes + 2 * (bytes - fileBytes), count)))
       throw new Error('its disk has no room for a list of the files');
     await repository.listFiles(
@@ -78,13 +84,13 @@ export class Stage {
 
   /**
    * Lists the volume, and resolves with whether it has changed since `begin`.
-   * @param since absent if nothing writes to the volume. Every error counts then
+   * @param since the time from `#settle` while the containers run. Without it, nothing writes to the volume, so no error is tolerated.
    */
   async list(scope: AbortSignal, since = ''): Promise<boolean> {
     return (await this.#run(scripts.compareScript, scope, { argument: since })) !== '';
   }
 
-  /** Copies what the stage lacks of the last listing. */
+  /** Copies the files of the last listing that have neither a placeholder nor an up-to-date copy. `since` is as in `list`. */
   async copy(scope: AbortSignal, since = ''): Promise<void> {
     const { count, bytes, largestFile } = await totalsOf(this.#file('wanted'));
     const fits = (size: number): Promise<boolean> =>
@@ -106,25 +112,28 @@ export class Stage {
     return this.#moveIntoTree('placeholders', scope);
   }
 
-  /** Adds all else, and rejects unless the tree then matches the listing. Resolves with the number of copies. */
+  /** Adds the copies and all non-regular files to the tree. Rejects unless it then matches the listing. Resolves with the copy count. */
   async completeTree(scope: AbortSignal): Promise<number> {
     const count = await this.#moveIntoTree('copies', scope);
-    // symbolic links come last, because the step before runs outside the sandbox
+    // Symbolic links are extracted last, because `#moveIntoTree` runs outside the sandbox, where it could follow them.
     await this.#run(scripts.extractScript, scope, { isAdmin: this.#needsSysAdmin });
     const path = (await this.#run(scripts.differenceScript, scope)).replace('\0', '');
     if (path !== '') throw new Error(`the local copy of ${path} differs from the original`);
     return count;
   }
 
-  /** Flushes the volume and resolves with a time. Any further write to a file that has not changed since then will change its version. */
+  /**
+   * Flushes the volume, and resolves with a time shortly before the flush, in seconds. If a file has not changed since that time, any
+   * further write to the file is certain to change its version.
+   */
   async #settle(scope: AbortSignal): Promise<string> {
     const since = (Date.now() - 1_000) / 1_000;
-    // only the first write to a clean page of a mapped file changes the file's times
+    // A write through mmap updates the file's times only if the page was clean, and the flush makes all pages clean.
     await flushDisk(this.#volume, scope);
     return `${since}`;
   }
 
-  /** Gives each wanted file a place in the store, and yields the records of the plan. */
+  /** Assigns each wanted file a path in the directory `store`, and yields the records of the plan. Also creates the sparse placeholders. */
   async *#plan(store: Store, scope: AbortSignal): AsyncGenerator<string> {
     let count = 0;
     for await (const { version, size, path } of entriesIn(this.#file('wanted'))) {
@@ -137,6 +146,7 @@ export class Stage {
     }
   }
 
+  /** Hard-links the placeholders or the copies into the tree, and removes their former directory. Resolves with the number of links. */
   async #moveIntoTree(store: Store, scope: AbortSignal): Promise<number> {
     const tree = Buffer.from(`${this.tree}/`);
     let count = 0;
@@ -157,6 +167,10 @@ export class Stage {
     );
   }
 
+  /**
+   * Runs a stage script in a sandbox, and resolves with its output. `argument` becomes `$2`. `isAdmin` grants `sys_admin`, whereas `copies`
+   * grants it only if a search finds protected extended attributes in the volume.
+   */
   #run(
     script: string,
     scope: AbortSignal,

@@ -29,9 +29,10 @@ import { removeTree } from './scratch.ts';
 
 /*
  * A store is what holds the data of a volume record: a Docker volume, a tracked directory (a bind-mounted host path), or the spare of
- * either. A spare is a second store beside it, for incoming data or replaced files.
+ * either. A spare is a second store beside a volume or directory, for incoming data or replaced files.
  */
 
+/** Looks up a store of any kind by name. A directory is described in the same form as an engine volume. */
 export function findStore(engine: EngineClient, name: string): Promise<EngineVolume | undefined> {
   if (isDirectory(name)) return findDirectory(engine, name);
   return directoryOfSpare(name) ? findSpare(engine, name) : findVolume(engine, name);

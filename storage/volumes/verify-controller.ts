@@ -41,7 +41,7 @@ import { containersUsing } from './stores.ts';
 import { restoreSnapshot } from './restore.ts';
 import { withAttributeRetry } from './sandbox.ts';
 
-/** The label of a scratch volume; its value is the volume being verified. No volume without it is ever removed here. */
+/** The label of a scratch volume; its value is the volume being verified. This file never removes a volume that lacks the label. */
 const scratchLabel = 'natswarm.scratch-of';
 const imageLimit = { ms: 1_800_000, why: 'the image of the service has not arrived' } as const;
 const cleanupMs = 600_000;
@@ -58,6 +58,7 @@ async function removeScratch(
   await removeVolume(engine, name);
 }
 
+/** Removes all scratch volumes on this node, and the containers that use them. */
 export async function removeScratchVolumes(
   engine: EngineClient,
   scope: AbortSignal,
@@ -67,8 +68,8 @@ export async function removeScratchVolumes(
 }
 
 /**
- * Reports whether the check's container may have this mount. A read-only mount does not protect a socket or a device, and a path that this
- * node lacks is left out.
+ * Reports whether the check's container may have this mount. Bind mounts that may expose a socket or a device are refused, because even
+ * a read-only mount does not protect those. A bind mount of a path that this node lacks is refused too.
  */
 function isHarmless({ Type, Source = '' }: Mount): boolean {
   if (Type !== 'bind') return true;

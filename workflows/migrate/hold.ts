@@ -21,7 +21,7 @@ export interface ServiceHold {
  * - A service with data is held, because its data would stay behind, or two tasks would write to the same files.
  * - A service that depends on its node in another way is held only if a role change could move it.
  * - A `node.role` constraint holds nothing, because nodes change roles in both swarms (see `roles.ts`).
- * @param once The names of other services that must not run in both swarms at once.
+ * @param once The services from `--once`: they must not run in both swarms at once, even if they have no data.
  */
 export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readonly ServiceHold[] {
   const hostNetwork = found.networks.find(({ Name }) => Name === 'host')?.Id;
@@ -78,6 +78,7 @@ export const withConstraints = (spec: Spec, Constraints: readonly string[]): Spe
   },
 });
 
+/** Reports whether a placement constraint tests `node.role`. */
 export const isRoleConstraint = (constraint: string): boolean =>
   parseConstraints([constraint])[0]?.key.toLowerCase() === 'node.role';
 
@@ -105,7 +106,7 @@ function needsSameNode(mount: ApiMount): boolean {
   return isData(mount) || hasLocalFiles;
 }
 
-/** Throws for a service with local data that could start on several nodes, if no task shows which of them has the data. */
+/** Throws if a replicated service has local data and fits several nodes, but no task shows which node has the data (its home). */
 export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwarm): void {
   const { Name, Mode, TaskTemplate } = service.Spec;
   const mount = TaskTemplate.ContainerSpec?.Mounts?.find((one) => isData(one) && !isShared(one));
@@ -119,6 +120,7 @@ export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwa
     );
 }
 
+/** Reports whether a mount's data is not on one node: a CSI volume, a volume of another driver than `local`, or NFS or CIFS. */
 function isShared({ Type, VolumeOptions }: ApiMount): boolean {
   const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
   return (
@@ -143,6 +145,7 @@ function nodesMatching(
 /** Reports whether a node is not down. A node that has left or was lost stays in the list until it is removed. */
 export const isPresent = ({ Status }: ApiNode): boolean => Status.State !== 'down';
 
+/** Reports whether any mount of the service holds data (see `isData`). */
 export const hasData = ({ TaskTemplate }: ApiService['Spec']): boolean =>
   (TaskTemplate.ContainerSpec?.Mounts ?? []).some(isData);
 

@@ -32,7 +32,8 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   const Spec = merged(cluster.Spec, moved.Cluster.Spec);
   if (!sameData(Spec, cluster.Spec))
     await sendRequest('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
-  // Show the key before the secret files are deleted: a restarted manager needs it to open their only remaining copy.
+  // Show the key before the exported secret files are deleted. The swarm then has the only copy of the secrets, and a restarted manager
+  // needs the key to open that copy.
   if (moved.Cluster.Spec.EncryptionConfig?.AutoLockManagers) await showUnlockKey(sendRequest);
   await labelNodes(sendRequest, moved.Nodes);
   const failed: string[] = [];
@@ -159,7 +160,7 @@ async function makeServices(
     );
 }
 
-/** Creates the service even if the swarm would refuse it as a new one, because it has run like this in the old swarm. */
+/** Creates a service. A port or volume conflict is overridden (`remedyFor`), because the service has run like this in the old swarm. */
 async function makeService(sendRequest: SendRequest, spec: Spec): Promise<void> {
   try {
     await sendRequest('POST', '/services/create', spec);

@@ -17,7 +17,7 @@ import { needsSocket } from './socket.ts';
 import type { MovedNode } from './translate.ts';
 import { makeVolumes } from './volumes.ts';
 
-/** Gives nodes their labels and availability of the old swarm. Returns those that have not joined yet. */
+/** Restores the labels and availability that the nodes had in the old swarm. Returns the nodes that have not joined yet. */
 export async function labelNodes(
   sendRequest: SendRequest,
   wanted: readonly MovedNode[],
@@ -60,9 +60,9 @@ export async function awaitNodes(
       const stillMissing = await labelNodes(sendRequest, missing).catch(() => missing);
       return stillMissing.length < names.length ? stillMissing : undefined;
     });
-    // what fails now is tried again with the next node
+    // Creates the CSI volumes that have waited for this node. A failed creation is tried again after the next node joins, or below.
     await makeVolumes(sendRequest, Volumes, []).catch(() => undefined);
-    // the import's final check covers the last node
+    // After the last node, the tunnels are not checked here, because the import ends with that check.
     if (missing.length > 0) await checkTunnels(sendRequest);
   }
   const failed: string[] = [];
@@ -90,6 +90,7 @@ async function showNext(
   const { sendRequest } = new Client(host);
   const encryptFlag = (await isSwarmEncrypted(sendRequest)) ? '' : ' --no-encrypt';
   const forwardFlags = `${takesSocket ? ' --take-socket' : ''}${encryptFlag}`;
+  // If the new swarm does not run natswarm, this is a migration back to Docker Swarm.
   const isBack = !(await runsNatswarm(sendRequest));
   const flags = isBack ? reverseFlags : forwardFlags;
   const { Swarm } = await sendRequest<ApiInfo>('GET', '/info');

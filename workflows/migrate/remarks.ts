@@ -20,8 +20,9 @@ export function serviceRemarks(before: Spec, spec: ServiceSpec): readonly string
   return notCopied(`service ${before.Name}`, lostFields(before, after));
 }
 
+/** Returns a remark about the swarm settings that the new swarm would drop or change. `copied` has the exported settings. */
 export function clusterRemarks({ Spec }: ApiCluster, copied: object): readonly string[] {
-  // these have their own remarks
+  // Autolock and the CA settings are left out, because `remarksOn` covers them.
   const { EncryptionConfig: _, CAConfig: _ca, ...settings } = Spec;
   return notCopied('swarm settings', lostFields(settings, { ...clusterDefaults, ...copied }));
 }
@@ -44,6 +45,7 @@ function networkRemarks(found: FoundSwarm): readonly string[] {
 const remarkFor = (names: readonly string[], remark: string): readonly string[] =>
   names.length === 0 ? [] : [`${names.join(', ')}: ${remark}`];
 
+/** Returns the remarks on the swarm as a whole: roles, CSI volumes, the Docker socket, registries, autolock, CAs and networks. */
 export function remarksOn(found: FoundSwarm): string[] {
   const { cluster, services, volumes } = found;
   const withSocket = services.filter(({ Spec }) => needsSocket(Spec)).map(({ Spec }) => Spec.Name);

@@ -43,7 +43,13 @@ function hostsMatching(
   return nodes.filter(matches).map(({ Hostname }) => Hostname);
 }
 
-/** Returns how to keep a service on its nodes, or undefined if roles cannot take it from them. */
+/**
+ * Returns how to replace a service's role constraints, or undefined if a role change cannot move the service away from its nodes.
+ * - A service without role constraints needs no hold.
+ * - If the export has recorded hostname constraints for the service (`Holds`), those replace the role constraints.
+ * - A service that does not depend on its node, or that matches no node, needs no hold.
+ * - Otherwise the hold is computed from the exported nodes.
+ */
 function roleHoldOf(spec: Spec, { Nodes, Holds = [] }: Exported): RoleHold | undefined {
   const constraints = constraintsOf(spec);
   const removed = constraints.filter(isRoleConstraint);

@@ -107,14 +107,14 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   ].join('\n');
 }
 
-/** Adds a hold's constraints to the service in the old swarm, which would otherwise start it elsewhere when its node leaves. */
+/** Adds a hold's constraints to the service in the old swarm. Otherwise that swarm would start it elsewhere when its node leaves. */
 async function applyHold(
   sendRequest: SendRequest,
   { service, constraints, isTemporary }: ServiceHold,
 ): Promise<void> {
   const { ID, Version, Spec } = service;
   const held = withConstraints(Spec, [...constraintsOf(Spec), ...constraints]);
-  // An update would run a job again, so jobs are held only in the new swarm, like services that write no data.
+  // Two kinds of service are held only in the new swarm: jobs, which an update would run again, and services that write no data.
   if (!isJobSpec(Spec) && !isTemporary)
     await sendRequest(
       'POST',

@@ -17,6 +17,7 @@ import {
   filtered,
 } from '../../domain/model/docker-api.ts';
 
+/** The name of the temporary service (the helper) that mounts the secrets. */
 export const helperName = 'natswarm-migrate-secrets';
 
 /** The helper task's lifetime, so that it exits by itself if this command is killed. */
@@ -45,7 +46,7 @@ export async function readSecrets(
       `secrets are read by a task on this manager, and ${Name} accepts no tasks (${node.Spec.Availability}): ` +
         `run this on another manager, use --no-secrets, or: docker node update --availability active ${shellWord(Name)}`,
     );
-  // an image in use certainly runs here
+  // The helper prefers the image of a running container, because that image is known to work on this node.
   const [runningContainer] = await sendRequest<{ readonly ImageID: string }[]>(
     'GET',
     '/containers/json',
@@ -103,6 +104,7 @@ const helperSpec = (nodeId: string, Image: string, secrets: readonly ApiFile[]):
   },
 });
 
+/** Returns the ID of the helper's container, or undefined while its task is not running yet. Throws if the task has exited. */
 async function helperTask(sendRequest: SendRequest): Promise<string | undefined> {
   const [task] = await sendRequest<ApiTask[]>('GET', filtered('/tasks', { service: [helperName] }));
   const { State = '', Err, ContainerStatus } = task?.Status ?? {};

@@ -23,6 +23,7 @@ import type { SwarmExport } from './translate.ts';
 export type SwitchTarget =
   { readonly begin: SwarmExport } | { readonly manager: string; readonly token: string };
 
+/** The parameters of `natswarm migrate switch` for this node. */
 export interface Switch {
   /** The engine with the old swarm. */
   readonly old: DaemonHost;
@@ -32,6 +33,7 @@ export interface Switch {
   readonly dataPathAddr: string;
   /** Continue even if the nodes of the old swarm lose their last manager. */
   readonly isForced: boolean;
+  /** Whether natswarm should take over /run/docker.sock, so that containers that mount the socket reach the new swarm. */
   readonly takesSocket: boolean;
   /** False with `--no-encrypt`. */
   readonly encrypts: boolean;
@@ -53,7 +55,8 @@ export async function switchNode(node: Switch): Promise<void> {
   const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
   if (direction === 'back') {
     await prepareEngine(natswarm);
-    // Wait for the natswarm daemon. It would exit if it started after the engine has joined a swarm, and a rerun could not query it.
+    // Wait for the natswarm daemon before the engine joins. If the daemon started after the engine had joined a swarm, the daemon would
+    // exit, and a rerun of this command could not query it.
     await infoAt(old);
   } else {
     // an interrupted move of the socket may have left the daemon without its engine
@@ -99,7 +102,7 @@ async function leaveOld(
     `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr}${DataPathAddr && ` --data-path-addr ${DataPathAddr}`}`,
   );
   requireExport(Swarm, aim);
-  // on the way back the new swarm is Docker's, which has no such check
+  // On the way back, the old swarm runs natswarm and the new swarm is Docker's, whose managers do not support this check.
   if ('manager' in aim && !(await runsNatswarm(sendRequest)))
     await requireManager(aim.manager, aim.token);
   // A swarm of one node has no traffic between nodes, so it needs no WireGuard.
@@ -138,7 +141,7 @@ async function enter(
   });
 }
 
-/** Checks that the export is of this swarm: it may be the last copy of its objects. */
+/** Checks that the export is from this node's swarm. After the node has left, the export may be the last copy of the swarm's objects. */
 function requireExport({ Cluster }: ApiInfo['Swarm'], aim: SwitchTarget): void {
   if (!('begin' in aim) || Cluster === undefined || Cluster.ID === '') return;
   if (Cluster.ID !== aim.begin.Cluster.ID)
@@ -161,6 +164,7 @@ async function requireManager(manager: string, text: string): Promise<void> {
     throw new Error(`the join token is not for the swarm managed by ${manager}`);
 }
 
+/** Leaves the old swarm. A manager is demoted first, except for the last manager, which leaves by force. */
 async function leave(
   old: DaemonHost,
   { Name, Swarm }: Pick<ApiInfo, 'Name' | 'Swarm'>,
@@ -186,8 +190,8 @@ async function leave(
 }
 
 /**
- * Waits until the engine has removed the networks of the swarm that it has left: until then it refuses others with their subnets.
- * Returns the names of those that it still has after `limitS` seconds.
+ * Waits until the engine has removed the old swarm's networks. Until then, the engine refuses new networks with the same subnets.
+ * Returns the names of the old networks that remain after `limitS` seconds.
  */
 export function networksLeft(sendRequest: SendRequest, limitS = 30): Promise<readonly string[]> {
   const end = performance.now() + limitS * 1_000;
@@ -267,7 +271,7 @@ async function stepDown(
   return 'demoted';
 }
 
-/** Enables and starts the daemon's units. They may be disabled or failed, because it cannot run while the engine has its own swarm. */
+/** Enables and starts the daemon's units. They may be disabled or failed, as the daemon cannot run while the engine is in a swarm. */
 async function startDaemon(): Promise<void> {
   if (!hasSystemd()) return;
   for (const verb of ['enable', 'reset-failed', 'start'])

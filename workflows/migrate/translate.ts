@@ -36,7 +36,7 @@ import { type MovedVolume, requireOnePlace, volumeFrom } from './volumes.ts';
 export type MovedFile = ApiFile['Spec'] & { readonly Labels: Labels };
 export type MovedNode = ApiNode['Spec'] & { readonly Hostname: string; readonly Labels: Labels };
 
-/** A swarm in the form in which another one can create it: bodies of Docker's API, with names instead of IDs. */
+/** A swarm's objects, as the Docker API request bodies that recreate them in another swarm. References use names instead of IDs. */
 export interface SwarmExport {
   readonly Format: 1;
   readonly Cluster: {
@@ -103,7 +103,7 @@ export function translate(found: FoundSwarm): Translation {
     Secrets: convertAll('secret', found.secrets, (file) => fileFrom('secret', file)),
     Configs: convertAll('config', found.configs, (file) => fileFrom('config', file)),
     Volumes: convertAll('volume', found.volumes, (volume) => volumeFrom(volume, found)),
-    // services with data first: no other task serves their clients meanwhile
+    // Services with data are created first, because no other task serves their clients in the meantime.
     Services: convertAll(
       'service',
       found.services
@@ -238,8 +238,8 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
   const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
-  // The volume policy `pinned` keeps a service on the node with its data. Only a service with one replica gets it. Several replicas
-  // find their data as their nodes join, which `pinned` would not wait for.
+  // The volume policy `pinned` keeps a service on the node with its data. Only a service with one replica gets that policy. Several
+  // replicas find their data as their nodes join, and `pinned` would not wait for those nodes.
   const isPinned = !found.isNatswarm && spec.Mode.Replicated?.Replicas === 1 && hasData(spec);
   const networkNames = new Set(names.values());
   const moved = {

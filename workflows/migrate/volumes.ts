@@ -8,8 +8,8 @@ import { hostnameOf } from '../../domain/model/api-node.ts';
 import { clusterVolumes, idsOf } from './read.ts';
 
 /**
- * A volume of a CSI plugin. The new swarm takes it over with its ID, under which the nodes have mounted it, and unmounts it where the old
- * one has left it.
+ * A volume of a CSI plugin. The volume keeps its ID in the new swarm, because the nodes have mounted it under that ID. The new swarm can
+ * therefore unmount the volume on the nodes where the old swarm has left it mounted.
  */
 export interface MovedVolume {
   /** The body for `POST /volumes/create`, with the names of secrets and nodes instead of their IDs. */
@@ -18,7 +18,7 @@ export interface MovedVolume {
     readonly ClusterVolumeSpec: Details['Spec'];
     readonly ClusterVolume?: Pick<Details, 'ID' | 'Info' | 'PublishStatus'>;
   };
-  /** Hostnames of the nodes that may write to it in the old swarm: it is created when they have all moved. */
+  /** Hostnames of the nodes that may write to the volume in the old swarm. The volume is created only after all of them have moved. */
   readonly After: readonly string[];
 }
 type Details = ApiVolume['ClusterVolume'];
@@ -97,7 +97,7 @@ export function requireOnePlace(service: ApiService, volumes: readonly ApiVolume
 const matchesSource = ({ Name, ClusterVolume }: ApiVolume, source: string): boolean =>
   source === Name || source === `group:${ClusterVolume.Spec.Group ?? ''}`;
 
-/** Creates the missing volumes that the old swarm no longer uses. Returns what to do about the others. */
+/** Creates the missing volumes that the old swarm no longer uses, and adds errors to `failed`. Returns advice for each waiting volume. */
 export async function makeVolumes(
   sendRequest: SendRequest,
   volumes: readonly MovedVolume[],

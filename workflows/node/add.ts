@@ -102,11 +102,13 @@ export async function addNodes(
   return `The swarm has ${counted(managers, 'manager')} and ${counted(nodes.length - managers, 'worker')}.`;
 }
 
+/** The swarm to join: a function that sends requests to a manager, and the swarm's nodes (none before `--init` has created it). */
 interface Target {
   readonly manager: SendRequest;
   readonly members: readonly Member[];
 }
 
+/** Joins the server to the swarm. In an encrypted swarm the node joins paused, until `admit` has checked its tunnel. */
 async function enter(server: Server, manager: SendRequest, options: JoinOptions): Promise<void> {
   await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
 }
@@ -139,7 +141,10 @@ async function applyEncryption(founder: Server, { encrypt }: AddOptions): Promis
   founder.report(`the swarm ${encrypt ? 'encrypts all' : 'does not encrypt'} overlay traffic`);
 }
 
-/** Installs natswarm and takes the Docker socket if needed. Taking it restarts the daemon, so a node gets an upgrade's precautions. */
+/**
+ * Installs natswarm, and takes the Docker socket if needed. Taking the socket restarts the daemon. So if the server is already a node,
+ * the quorum is checked before the restart and the node is unlocked afterwards, as in an upgrade.
+ */
 async function provision(
   server: Server,
   { manager, members }: Target,
@@ -156,6 +161,7 @@ async function provision(
   await unlock(server, key);
 }
 
+/** Connects to the swarm that `--host` or the Docker context selects, and records that host on this workstation. */
 async function currentSwarm(flag: string | undefined): Promise<Target> {
   try {
     const host = await findHost(flag);
@@ -172,6 +178,7 @@ async function currentSwarm(flag: string | undefined): Promise<Target> {
   }
 }
 
+/** Returns the swarm of the `--init` server. The swarm has members only if that server is already in a swarm, as in a repeated run. */
 async function swarmOf(founder: Server): Promise<Target> {
   const { sendRequest: manager, facts } = founder;
   try {
@@ -186,6 +193,7 @@ async function swarmOf(founder: Server): Promise<Target> {
   }
 }
 
+/** Returns why the server can neither join this swarm nor stay in it as requested, with the remedy. Returns undefined if it can. */
 function joinObstacle(
   { docker, facts }: Server,
   members: readonly Member[],
@@ -202,7 +210,10 @@ function joinObstacle(
   return undefined;
 }
 
-/** Returns why the server cannot join as a manager: it gets this client's version, which must read the swarm's state. Workers need not. */
+/**
+ * Returns why the server cannot join as a manager. The server gets this client's version, and a manager's version must be able to read
+ * the swarm's state. Workers do not read the state, so they are not checked.
+ */
 async function managerObstacle(
   { facts }: Server,
   { manager, members }: Target,

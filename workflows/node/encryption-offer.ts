@@ -44,7 +44,7 @@ export async function settleEncryption(
     const { Encrypted, Chosen, AllUpgraded } = await callsOver(manager)('encryption.status', {});
     // Without a flag, nothing is offered if the swarm has stored a choice already (`Chosen`), or if some nodes are too old to encrypt.
     if (choice === undefined && (Chosen || !AllUpgraded)) return undefined;
-    // `--no-encrypt` only declines the offer, because a script repeats it at each upgrade
+    // `--no-encrypt` only declines the offer, and never turns encryption off, because a script may pass the flag at every upgrade.
     if (Encrypted) return completeSummary(alreadyEncrypted);
     if (choice === true && !AllUpgraded) throw new Error(notAllUpgraded);
     choice ??= force ? undefined : await promptForChoice();

@@ -1,6 +1,9 @@
 import { isOlder } from '../../domain/common/requirements.ts';
 
-/** A script that prints a server's facts and changes nothing. It reads a stopped engine's settings, because a request would start it. */
+/**
+ * A script that prints a server's `Facts` as `name=value` lines, and changes nothing. If the engine is stopped, the script reads the
+ * engine's settings instead of querying it, because a request would start the engine.
+ */
 export const factsScript = `
 engine_flag() { systemctl show docker --property ExecStart | sed -n "s/.* --$1[= ]\\([^ ]*\\).*/\\1/p"; }
 config=$(engine_flag config-file)
@@ -30,7 +33,10 @@ state=$(cat /var/lib/natswarm/state-dir 2>/dev/null || echo /var/lib/natswarm)
 [ ! -e "$state/node.json" ] || dd of="$state/node.json" conv=nocreat,notrunc count=0 2>/dev/null </dev/null || echo "readOnlyState=$state"
 [ ! -e /var/lib/natswarm/node.json ] || echo "nodeId=$(sed -n 's/.*"nodeId": *"\\([a-z0-9]*\\)".*/\\1/p' /var/lib/natswarm/node.json)"`;
 
-/** Returns a script that prints the installer's obstacles, reading its functions from stdin. An unsupported system may lack bash. */
+/**
+ * Returns a script that prints the facts `engineObstacle` and `stateObstacle`. It expects the installer's shell functions on stdin.
+ * It prints nothing without bash, which an unsupported system may lack.
+ */
 export const obstaclesScript = (version: string): string => `! command -v bash >/dev/null || {
   cat
   echo 'OWN_VERSION=${version}'
@@ -53,6 +59,7 @@ export interface Facts {
   readonly package?: string;
   /** Who serves Docker's socket: `engine` or `natswarm`. Absent without an engine. */
   readonly dockerSocket?: string;
+  /** Set if the engine is in a swarm of Docker's own swarm mode. */
   readonly dockerSwarm?: string;
   /** Why the installer cannot provide a recent Docker Engine; empty if it can. */
   readonly engineObstacle?: string;
@@ -83,6 +90,7 @@ export interface Facts {
   readonly groups?: string;
 }
 
+/** Parses the `name=value` lines that the scripts print. */
 export const factsIn = (output: string): Facts =>
   Object.fromEntries(Array.from(output.matchAll(/^(\w+)=(.*)$/gm), (match) => match.slice(1)));
 

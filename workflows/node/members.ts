@@ -19,9 +19,11 @@ export type Member = ApiNode & {
 export const nameOfMember = ({ ID, Description }: Member): string =>
   printable(Description.Hostname || ID);
 
+/** Reports whether the node is a manager that counts toward the quorum. It is false for workers. */
 export const isReachable = ({ ManagerStatus }: Member): boolean =>
   ManagerStatus?.Reachability === 'reachable';
 
+/** Reports whether the node is ready and, if it is a manager, reachable. */
 export const isHealthy = (node: Member): boolean =>
   node.Status.State === 'ready' && (node.Spec.Role === 'worker' || isReachable(node));
 
@@ -59,12 +61,14 @@ export function levelObstacle(
   return `natswarm ${version} cannot read the swarm's state: ${levelText(level, newestLevel)}. Install natswarm ${printable(running)} or a later version on this workstation`;
 }
 
+/** Parses an SSH destination such as `USER@HOST`. Throws if it has a socket path. */
 export function serverAddress(destination: string): SshAddress {
   const address = sshAddress(destination);
   if (address.socket === undefined) return address;
   throw new Error(`invalid SSH destination "${destination}": remove the path`);
 }
 
+/** Returns the command with which the user sets a node's SSH destination, for error messages. */
 export const labelCommand = ({ ID }: Member): string =>
   `docker node update --label-add ${destinationLabel}=USER@HOST ${shellWord(ID)}`;
 
@@ -84,14 +88,18 @@ function nodeNamed(nodes: readonly Member[], name: string): Member {
   );
 }
 
-/** Returns a node's sort key for upgrades and reboots: unreachable managers, followers, the leader, then workers, which may be older. */
+/**
+ * Returns a node's sort key for upgrades and reboots: unreachable managers, followers, the leader, then workers. Workers come last,
+ * because a worker may run an older version than the managers.
+ */
 export function rank(node: Member): number {
   if (node.ManagerStatus === undefined) return 3;
-  // a leader whose replica is stalled is unreachable too
+  // This is checked before `Leader`, because a leader whose log replica is stalled is also shown as unreachable.
   if (!isReachable(node)) return 0;
   return node.ManagerStatus.Leader ? 2 : 1;
 }
 
+/** A node to upgrade, reboot or retire, with the SSH address of its server. */
 export interface Step {
   readonly node: Member;
   readonly address: SshAddress;
@@ -105,7 +113,7 @@ export const selectNodes = (
   names.length === 0 ? nodes : [...new Set(names.map((name) => nodeNamed(nodes, name)))];
 
 /**
- * Returns the nodes in `rank` order with their SSH addresses. Throws if one has no valid destination, or if `check` throws for one.
+ * Returns the nodes in `rank` order with their SSH addresses. Throws if any node has no valid destination or makes `check` throw.
  * @param done Completes the error "no node was …", for example `upgraded`.
  */
 export function stepsFor(

@@ -26,6 +26,7 @@ export interface ReachOptions {
   readonly obstacleOn?: (server: Server) => string | undefined;
 }
 
+/** A connected server, and the node that it runs. */
 export type Reached = readonly [Server, Member];
 
 /** Connects to the servers of all nodes. Throws at the first one that cannot be reached, or has an obstacle. */
@@ -46,7 +47,7 @@ export async function reachAll(
   return checked;
 }
 
-/** Connects to a node's server, and checks that it is that node. */
+/** Connects to a node's server, and checks that the server is that node. A trusted destination is then recorded on this workstation. */
 export async function reach(
   { node, address }: Step,
   { manager, trust }: Pick<ReachOptions, 'manager' | 'trust'>,
@@ -65,7 +66,8 @@ export async function reach(
 
 /**
  * Connects to a node's server, and reports whether its destination is trusted. The address comes from a label, which may lead anywhere,
- * and the server may claim any node ID. So it gets a password, and is recorded, only if the user has named or confirmed it for this node.
+ * and the server may claim any node ID. So the server is sent a password, and its destination is recorded, only if the user has named or
+ * confirmed that destination for this node.
  */
 async function connect(
   node: Member,
@@ -117,6 +119,7 @@ export async function beforeRestart(
 export const unlockKeyOf = (server: Server): Promise<object | undefined> =>
   server.sendRequest<object>('GET', '/swarm/unlockkey').catch(() => undefined);
 
+/** Unlocks the server's manager with a key from `unlockKeyOf`, if autolock has locked it. Throws if it is locked and there is no key. */
 export async function unlock(server: Server, key: object | undefined): Promise<void> {
   if ((await server.swarm()).LocalNodeState !== 'locked') return;
   if (key === undefined)

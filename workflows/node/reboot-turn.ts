@@ -24,6 +24,7 @@ export class RebootTurn {
     [this.#swarm, this.#node, this.#baseline] = [swarm, node, baseline];
   }
 
+  /** Creates a node's turn with its baseline: the services' health before the reboot, which must be reached again afterwards. */
   static async of(swarm: Maintenance<SwarmAccess>, node: Member): Promise<RebootTurn> {
     if (!labelOf(node, 'availability')) {
       const dependents = await swarm.call('node.dependents', { id: node.ID });
@@ -33,6 +34,7 @@ export class RebootTurn {
     return new RebootTurn(swarm, node, awaitedIn(labelOf(node, 'services')));
   }
 
+  /** The availability that the node had before the reboot began. */
   get #availability(): Member['Spec']['Availability'] {
     return (labelOf(this.#node, 'availability') ??
       this.#node.Spec.Availability) as Member['Spec']['Availability'];
@@ -63,6 +65,7 @@ export class RebootTurn {
     await swarm.drain(node);
   }
 
+  /** Lets the tasks return after the reboot, waits for the services, and removes all reboot labels. */
   refill(): Promise<void> {
     return this.#giveBack(Object.values(rebootLabels));
   }
@@ -83,6 +86,7 @@ export class RebootTurn {
     await this.#restore(labels);
   }
 
+  /** Restores the node's earlier availability and removes these labels. Unlike `#giveBack`, it does not wait for services. */
   #restore(labels: readonly string[]): Promise<void> {
     const removed = Object.fromEntries(labels.map((label) => [label, undefined]));
     return this.#swarm.update(this.#node, { Availability: this.#availability }, removed);

@@ -87,7 +87,7 @@ export async function rebootNodes(
     if (!markedNodes.includes(node))
       await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
   const unmark = async (error: unknown): Promise<never> => {
-    // the first error is the one to report
+    // Removes the `boot` labels and rethrows `error`. A failed removal is ignored, because `error` is the error to report.
     for (const [, node] of checked)
       await swarm.update(node, {}, { [rebootLabels.boot]: undefined }).catch(() => undefined);
     throw error;
@@ -96,7 +96,7 @@ export async function rebootNodes(
   for (const [done, [server, node]] of checked.entries()) {
     const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
     interruption.enter(`Interrupted ${advice}`);
-    // a command that has stopped nothing yet leaves nothing to continue
+    // If the first node's wait for jobs fails or is interrupted, nothing was stopped yet. So no reboot is left marked for resuming.
     const isFirst = done === 0 && markedNodes.length === 0;
     const jobWait: JobWait = {
       limitMs: options.jobTimeout,
@@ -110,15 +110,16 @@ export async function rebootNodes(
   return `Rebooted ${total}. To spread the tasks again, run "natswarm rebalance".`;
 }
 
-/** Throws if the tasks of a node could not be stopped now. An interrupted node is finished in any case. */
+/** Throws if some node's tasks could not be stopped now. A node whose reboot was interrupted is not checked, as it must be finished. */
 async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Promise<void> {
   const untouchedNodes = nodes.filter((node) => !labelOf(node, 'availability'));
   for (const node of untouchedNodes) {
-    // nothing can stop the tasks of a node that the managers refuse
+    // The managers refuse a node whose version is too old, so they cannot stop its tasks.
     if (node.Status.State === 'down' && runsOldVersion(node))
       throw new Error(`${nameOfMember(node)} ${needsUpgrade}\nNo node was rebooted.`);
     const found = await swarm.call('node.dependents', { id: node.ID });
-    // the missing member may be on the interrupted node, and each node is checked again before its drain
+    // `LacksMember`: a replicated database lacks a member. That is tolerated while an interrupted node is selected, because the missing
+    // member may be on that node. Each node is checked again before its drain.
     const mayResolveItself = found.LacksMember && untouchedNodes.length < nodes.length;
     if (found.Obstacle && !mayResolveItself)
       throw new Error(`${nameOfMember(node)}: ${found.Obstacle}\nNo node was rebooted.`);
@@ -127,6 +128,7 @@ async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Pr
   }
 }
 
+/** Returns a node's line for `--dry-run`: the jobs to wait for, and the services that move or stop. */
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {
   if (labelOf(node, 'availability')) return `${nameOfMember(node)}: finish its interrupted reboot`;
   const dependents = await swarm.call('node.dependents', { id: node.ID });
@@ -166,7 +168,7 @@ async function reboot(
     await untilStarted(server, key);
     if (isOwn) swarm.access.host = server.host;
   } else {
-    // only a server that the user has named gets the key
+    // The unlock key is sent only to a destination that this workstation has recorded for the node, because a label may lead anywhere.
     const isRecorded = destinationsOf(node).includes(server.name);
     await untilStarted(
       server,

@@ -114,6 +114,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
     .join('\n');
 }
 
+/** Returns the error for a node that is down and cannot be retired, with advice on restoring its volumes and removing it by force. */
 function downText(name: string, node: Member, { Warnings = [] }: Dependents): string {
   const restore =
     Warnings.length > 0
@@ -145,7 +146,10 @@ function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOpti
     throw new Error(['the node cannot be retired yet.', ...lines].map(printableLine).join('\n'));
 }
 
-/** Lets replicas leave the bind mounts that the user has named. A deploy may have added one since the last check. */
+/**
+ * Lets replicas move away from the node's bind-mounted paths, whose data is then abandoned. It first checks again that `--abandon` names
+ * all unmovable data, because a deploy may have added a bind mount since the last check.
+ */
 async function abandonPaths(
   swarm: Maintenance,
   { ID: id }: Member,
@@ -197,6 +201,7 @@ function planText(
     .join('\n');
 }
 
+/** Pauses an active node, and waits for its jobs. An interruption or an error makes the node active again. */
 async function pause(swarm: Maintenance, node: Member, options: RetireOptions): Promise<void> {
   const interruption = new Interruption('Interrupted. The node may still be paused.');
   const set = async (Availability: 'active' | 'pause'): Promise<void> => {
@@ -209,6 +214,7 @@ async function pause(swarm: Maintenance, node: Member, options: RetireOptions): 
   }).finally(() => interruption.close());
 }
 
+/** Pauses the node, copies `images` to another node, moves the volumes and tasks away, drains the node, and waits for the services. */
 async function emptyNode(
   swarm: Maintenance,
   node: Member,
@@ -220,7 +226,7 @@ async function emptyNode(
   if (imageTarget === undefined) throw new Error('no other node is active');
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const awaited = new Map(await swarm.healthBaseline(node, dependents));
-  // a global service may have no other node
+  // Global services are not awaited, because such a service may have no other node to run on.
   for (const { Name, Kind } of dependents.Services) if (Kind === 'global') awaited.delete(Name);
   await pause(swarm, node, options);
   for (const image of images) {
@@ -245,6 +251,7 @@ async function emptyNode(
 /** Reports whether the server can run `swarm leave`, which has to write to its state directory. */
 const canLeave = ({ facts }: Server): boolean => facts.readOnlyState === undefined;
 
+/** Demotes the node if it is a manager, and makes it leave the swarm, unless its state directory is read-only. */
 async function leave(swarm: Maintenance, server: Server, node: Member): Promise<void> {
   const until = (what: string, isDone: (one: Member) => boolean) => {
     const check = () =>
@@ -261,6 +268,7 @@ async function leave(swarm: Maintenance, server: Server, node: Member): Promise<
   await until('to leave', ({ Status }) => Status.State !== 'ready');
 }
 
+/** Removes the node from the swarm and from this workstation's known servers. Returns the final message. */
 async function remove(swarm: Maintenance, node: Member, force = false): Promise<string> {
   await swarm.sendRequest('DELETE', `/nodes/${node.ID}?force=${force}`);
   knownServers().update((all) => all.filter(({ nodeId }) => nodeId !== node.ID));

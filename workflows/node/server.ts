@@ -18,8 +18,8 @@ const installLog = '/var/log/natswarm-install.log';
 export const installLock = '/run/natswarm-install.lock';
 
 /**
- * Unpacks the archive on stdin and runs the installer. `tee -p` lets it finish if the connection is lost; the next attempt waits for its
- * lock. `SWARM_IS_CHECKED` skips the installer's check for outdated nodes, because the command reports those itself.
+ * Unpacks the archive on stdin and runs the installer. `tee -p` lets the installer finish if the connection is lost, and the next attempt
+ * waits for the installer's lock. `SWARM_IS_CHECKED` skips the installer's check for outdated nodes, which the command reports itself.
  */
 const installScript = `
 set -eo pipefail
@@ -35,6 +35,7 @@ const startPackageScript = 'systemctl --quiet enable natswarm && systemctl resta
 /** A shell's exit code after SIGKILL. */
 const killedCode = 137;
 
+/** Returns the stdout of a remote command that has succeeded. Otherwise throws an error that calls the command `what`. */
 export function outputOf({ code, stdout, stderr }: Outcome, what: string): string {
   if (code === 0) return stdout;
   if (code === sshFailed)
@@ -131,13 +132,16 @@ export class Server {
     return NodeID === '' && LocalNodeState !== 'pending';
   }
 
-  /** Installs this version unless it already runs or the server is a node. Only `node upgrade` restarts nodes, as it checks the quorum. */
+  /**
+   * Installs this version, unless the server already runs it or is a node of a swarm. Installing restarts the daemon, so nodes are left to
+   * `node upgrade`, which checks the quorum first.
+   */
   async ensureInstalled(isVerbose = false): Promise<void> {
     if (this.facts.nodeId === undefined && !(await this.runsThisVersion().catch(() => false)))
       await this.install(isVerbose);
   }
 
-  /** Installs this version, and restarts the daemon. Prints the installer's steps; its whole output if it fails or `isVerbose`. */
+  /** Installs this version, and restarts the daemon. Prints the installer's steps, or its whole output on failure or with `isVerbose`. */
   async install(isVerbose = false): Promise<void> {
     if (this.facts.package === undefined) {
       this.report(`installing natswarm ${version}`);
@@ -182,7 +186,7 @@ export class Server {
     this.report('running natswarm doctor');
     const doctor = ['natswarm', 'doctor', '--json', '--host', defaultSocket];
     const outcome = await outcomeOf(this.start(doctor));
-    // it exits with 1 if it finds a problem
+    // `natswarm doctor` exits with 1 if it finds a problem, so the exit code matters only if it has printed no findings.
     const output = outcome.stdout.startsWith('[')
       ? outcome.stdout
       : outputOf(outcome, 'natswarm doctor');

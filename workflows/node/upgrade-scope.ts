@@ -41,7 +41,13 @@ const unchanged = 'No node was upgraded. To skip a node, list the others as argu
 
 const obstacleOn = ({ facts }: Server): string | undefined => upgradeObstacle(facts, version);
 
-/** Returns the servers to upgrade and the skipped nodes. Throws if a selected node cannot be upgraded, or a rule of floor.ts is broken. */
+/**
+ * Returns the servers to upgrade and the skipped nodes. Throws if:
+ * - a selected node cannot be reached or upgraded (in an upgrade of all nodes, an outdated node may be skipped instead);
+ * - the user has named nodes, but reachable outdated nodes that were not named would have to be upgraded with them;
+ * - nodes were skipped, and no node is left to upgrade;
+ * - an outdated manager is skipped, and the upgraded or working managers would not be a majority.
+ */
 export async function upgradeScope(
   nodes: readonly Member[],
   selection: Selection,
@@ -55,7 +61,7 @@ export async function upgradeScope(
   const steps = planUpgrade(candidates, names, version, reinstall);
   const planned = steps.map(({ node }) => node);
   const required = await reachAll(steps, { manager, trust, unchanged, obstacleOn });
-  // The named nodes may be upgraded alone if that cannot pair an upgraded node with an outdated one as manager and worker.
+  // The named nodes may be upgraded alone, unless that could leave an upgraded node and an outdated node as manager and worker.
   if (!isAll && !crossesFloor(nodes, planned)) return { reached: required, skipped: [] };
 
   const reachedOutdated: Reached[] = [];

@@ -78,8 +78,10 @@ async function confirmDormantRules(
 }
 
 /**
- * Upgrades the servers one at a time. Outdated managers stop serving when an upgraded one takes the lead. So their unlock keys are read
- * first, any manager may respond in place of the selected one, and the order is recomputed before each node.
+ * Upgrades the servers one at a time. Outdated managers stop serving when an upgraded manager takes the lead. Therefore:
+ * - all managers' unlock keys are read before the first upgrade;
+ * - any manager may respond in place of the selected manager;
+ * - the order is recomputed before each node.
  */
 async function upgradeInTurn(
   reached: readonly Reached[],
@@ -92,7 +94,7 @@ async function upgradeInTurn(
   for (const server of managers) keys.set(server, await unlockKeyOf(server));
   const pending = new Set(reached);
   while (pending.size > 0) {
-    // the quorum check reports it if no manager responds
+    // A failure to list the nodes is ignored here, because the quorum check in `beforeRestart` reports that no manager responds.
     const next = firstDue([...pending], await membersAt(swarm).catch(() => []));
     const [server, node] = next;
     try {

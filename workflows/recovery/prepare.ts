@@ -25,7 +25,7 @@ export interface PlanOptions {
 export interface Prepared {
   readonly plan: SwarmRestore;
   readonly saved: SavedState;
-  /** An earlier run has made the plan. */
+  /** True if the plan is from an earlier, interrupted run. */
   readonly isResumed: boolean;
 }
 
@@ -36,7 +36,7 @@ const leaderLimitS = 60;
 const limitOf = ({ before }: PlanOptions): number =>
   before ? before.getTime() + 999 : Number.POSITIVE_INFINITY;
 
-/** Checks the servers and the backups, and makes the plan or finds that of an interrupted run. */
+/** Checks the servers and the backups. Computes the restore plan, or reads the plan of an interrupted run from the servers' swarm. */
 export async function prepare(
   file: RecoveryFile,
   servers: readonly Server[],
@@ -96,7 +96,12 @@ export async function prepare(
   return { plan, saved, isResumed: false };
 }
 
-/** Returns the plan that an interrupted restore stored in the servers' swarm. Rejects unless it belongs to the same command. */
+/**
+ * Returns the plan that an interrupted restore stored in the servers' swarm. Rejects unless the plan belongs to the same command:
+ * - the servers that are nodes can be unlocked, include a manager, and are all in one swarm;
+ * - that swarm uses this file's repository, and has a restore plan;
+ * - the plan agrees with `--drill`, uses no backup later than `--before`, and names the same servers.
+ */
 async function begunPlan(
   file: RecoveryFile,
   servers: readonly Server[],

@@ -26,6 +26,7 @@ import { requireRestorable } from './state-backup.ts';
 
 /** Reads the repositories of a recovery file, and writes nothing to them. */
 
+/** A backup of the swarm's state: the raw `backup`, its objects loaded into a `store`, and the images that were saved with it. */
 export interface SavedState {
   readonly backup: Backup;
   readonly store: Store;
@@ -39,6 +40,7 @@ const scope = new AbortController().signal;
 const sessionsMax = 4;
 const statesReadMax = 32;
 
+/** Opens the repository of the swarm's state, and returns it with its complete snapshots. `restic` runs on one of the servers. */
 export async function openState(file: RecoveryFile, restic: RemoteRestic) {
   const repository = new Repository(...stateRepository(file), restic);
   const stored = await repository.open(scope).catch((error: unknown) => {
@@ -84,7 +86,7 @@ export async function readState(
   });
   requireRestorable(saved.store, newestLevel);
   // The backup password may have changed since the recovery file was written, and each volume's repository may have any of the
-  // passwords. So they are collected from the state backups, newest first, until one is no newer than the file.
+  // passwords. So the passwords are collected from the state backups, newest first, until a backup's secret is no newer than the file.
   const secrets = [];
   for (const { id } of snapshots.toReversed().slice(0, statesReadMax)) {
     const state = id === snapshot.id ? saved : await load(id).catch(() => undefined);

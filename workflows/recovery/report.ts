@@ -65,6 +65,7 @@ function warningsOf(
   });
 }
 
+/** Formats the restore plan, or a single line for a resumed restore. `present` describes the volumes that already have data. */
 export function planText(
   { plan, saved, isResumed }: Prepared,
   servers: readonly Server[],
@@ -94,6 +95,7 @@ export function planText(
   ]);
 }
 
+/** What a restore has achieved. `founder` is the first server, which received the swarm's state. */
 export interface Result {
   readonly plan: SwarmRestore;
   /** The new address of each destination. */
@@ -173,6 +175,7 @@ function nextSteps(
   ];
 }
 
+/** Formats the final report. `isComplete` is false if a volume, image, service or tunnel has a problem. */
 export function resultText(
   result: Result,
   saved: SavedState,
@@ -218,7 +221,7 @@ export function resultText(
     '',
     ...nextSteps(result, saved),
   ];
-  // in a drill, the user's context still leads to the real swarm
+  // In a drill, the user's Docker context still leads to the real swarm. So every suggested command gets the drill's host.
   const withDrillHost = (line: string): string =>
     line
       .replaceAll('"natswarm ', `"natswarm -H ssh://${shellWord(result.founder.name)} `)

@@ -79,8 +79,8 @@ export async function restoreSwarm(
   if (!isResumed && !options.force && !(await isConfirmed(consequence, 'restore this plan')))
     return 'No server was changed.';
   const nodes = await formSwarm(servers, prepared, options);
-  // A drill (`--drill`) is a rehearsal on spare servers. They are not recorded on this workstation, because a drill has the real swarm's
-  // ID, so commands would fail over to it.
+  // A drill (`--drill`) is a rehearsal on spare servers, and has no `useContext`. Its servers are not recorded on this workstation:
+  // the drill has the real swarm's ID, so commands for the real swarm would fail over to the drill.
   if (useContext) {
     knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
     for (const [server, node] of nodes) await record(server.name, node, founder.sendRequest);
@@ -100,7 +100,7 @@ async function formSwarm(
   const provision = async (server: Server): Promise<void> => {
     const isNew = server.facts.nodeId === undefined;
     await server.ensureInstalled(verbose);
-    // an earlier run may still be restoring volumes on a member, which a restart would interrupt
+    // Only a new server takes the Docker socket. On an existing node, that restart could interrupt an earlier run's volume restore.
     await provideSocket(server, isNew ? options : { takeSocket: false });
     if (server !== founder) return;
     if (isNew) await seed(founder, saved, plan, advertiseAddr);
@@ -137,7 +137,8 @@ async function restoreAndStart(
   const [volumeErrors, imageError] = await Promise.all([
     restoreData(client, plan.volumes, ids, overwrite),
     restoreImages(client).then(() => undefined, errorText),
-    // a closed port must not keep the data from being restored, and the swarm's other problems are expected until then
+    // Only connection problems are checked, because other problems are expected until the data is restored. They cause only a warning,
+    // because a closed port must not prevent the restore.
     ...servers.map((server) =>
       checkHealth(server, founder.sendRequest, isConnection).catch((error: unknown) =>
         server.report(`warning: ${errorText(error)}`),

@@ -40,6 +40,7 @@ const purpose = 'backup';
 /** Added to the backup's log index, so that no index is reused even if the cluster continued for long after the backup. */
 const recordsGap = 1e9;
 
+/** Encrypts a packed backup. `openBackup` decrypts and unpacks it. */
 export const sealBackup = (bytes: Uint8Array, key: Buffer): Buffer => wrap(bytes, key, purpose);
 
 /** Decrypts and unpacks a backup. Throws an error that names the problem with the file or the key. */
@@ -116,7 +117,7 @@ export async function restoreBackup(
   const state = decodeCheckpoint(backup.data);
   const store = Store.load(backup.seq, state.objects);
   const { cluster, authority } = requireRestorable(store, config.featureLevel);
-  // The restored swarm begins a new generation of the log. Using the time also puts it above those that began after the backup.
+  // The restored swarm begins a new generation of the log. The time in seconds exceeds any generation that began after the backup.
   const generation = Math.max(backup.generation + 1, Math.floor(nowMs / 1_000));
   const { privateKey } = generateKeys();
   const founded = {

@@ -24,6 +24,10 @@ const temporaryConfig = '/run/natswarm-engine-config.json';
 type Get = <T>(path: string) => Promise<T>;
 type ContainerList = readonly { readonly Id: string; readonly State: string }[];
 
+/**
+ * Prepares for the engine's stop. In a machine shutdown, it first signals the natswarm daemon and turns off `live-restore`. It then
+ * records the containers that will outlive the engine if `live-restore` is still on, and otherwise the task containers' states.
+ */
 export async function beforeEngineStops(
   machine: ServiceMachine,
   enginePid: string,
@@ -32,7 +36,8 @@ export async function beforeEngineStops(
   const host = engineHost((await engineSocket(machine)) ?? dockerSocket);
   const get: Get = (path) => requestJson(host, { method: 'GET', path });
   if (isShutdown) {
-    // The daemon ends its session, so that other nodes send no more traffic here. This fails if it is not running.
+    // SIGUSR2 makes the daemon end its session, so that other nodes send no more traffic here. If the daemon is not running, the command
+    // fails harmlessly.
     await runProcess(['systemctl', 'kill', '--kill-who=main', '-s', 'USR2', 'natswarm.service']);
     await disableLiveRestore(machine, enginePid, get).catch((error: unknown) =>
       machine.printLine(`Containers will be stopped after the engine: ${errorText(error)}`),

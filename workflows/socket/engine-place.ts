@@ -42,6 +42,7 @@ function commandOf(service: string): string {
 export const configPathIn = (command: string): string =>
   /\s--config-file[=\s]+(\S+)/.exec(command)?.[1] ?? '/etc/docker/daemon.json';
 
+/** Returns the path of the engine's configuration file, given the text of docker.service. */
 export const engineConfigPath = (service: string): string => configPathIn(commandOf(service));
 
 /** Returns the file changes that make the engine listen on the moved socket. Throws with a remedy if its startup cannot be changed. */
@@ -55,7 +56,7 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
       `the engine’s command line gets "-H unix://${dockerSocket}" from a variable, probably in /etc/default/docker: ` +
         'remove it there, run `systemctl restart docker`, then this command again',
     );
-  // docker.socket holds Docker's socket even if the engine does not use it
+  // The unit docker.socket is always changed if it exists, because it occupies the default socket even if the engine does not use it.
   const socket =
     listens.length === 0
       ? []

@@ -20,6 +20,7 @@ export function removeFile(path: string): void {
   if (dir.endsWith('.d') && existsSync(dir) && readdirSync(dir).length === 0) rmdirSync(dir);
 }
 
+/** Runs systemctl and returns its stdout. Rejects if it fails. */
 export async function systemctl(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await runProcess(['systemctl', ...args], {
     timeoutMs: limitsMs.systemctl,
@@ -42,13 +43,14 @@ async function validateEngine(configPath: string): Promise<void> {
   const running = argumentsOf(pid.trim());
   const isEngine = basename(running[0] ?? '') === 'dockerd';
   const command = isEngine ? running : ['dockerd', `--config-file=${configPath}`];
-  // If dockerd cannot be run or does not finish, nothing is known against the file.
+  // If dockerd cannot be run or does not finish, the file counts as valid.
   const exit = await runProcess([...command, '--validate'], { timeoutMs: limitsMs.response }).catch(
     () => undefined,
   );
   if (exit?.code) throw new Error(exit.stderr);
 }
 
+/** Reports whether a server answers Docker's `/_ping` on this socket. */
 export const responds = (socketPath: string): Promise<boolean> =>
   requestHost(engineHost(socketPath), { method: 'GET', path: '/_ping' }).then(
     () => true,

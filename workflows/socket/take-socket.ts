@@ -49,6 +49,7 @@ TriggerLimitIntervalSec=0
 WantedBy=sockets.target
 `;
 
+/** Reports whether natswarm has taken Docker's socket. It is also true after an interrupted attempt to take or return the socket. */
 export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFile) !== '';
 
 /** Makes natswarm serve Docker's socket, and moves the engine to another one. Undoes that if a step fails or `scope` aborts. */
@@ -95,7 +96,7 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
   warnOfSocketMounts(machine, restartCommands);
 }
 
-/** Starts a socket unit that was only stopped. Returns false if the move is incomplete. */
+/** Starts natswarm's socket unit and daemon if the unit is enabled but stopped. Returns false if the engine's move is incomplete. */
 async function resume(machine: ServiceMachine): Promise<boolean> {
   if (await runs(machine, ownUnit)) return true;
   const isEnabled = (await property(machine, ownUnit, 'UnitFileState')) === 'enabled';
@@ -149,7 +150,10 @@ async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof mo
   };
 }
 
-/** Prompts if the engine's restart would stop containers. Returns commands that restart those which keep the old socket mounted. */
+/**
+ * Prompts if the engine's restart would stop containers. With live restore, containers keep running, but those that mount the socket
+ * file keep the old socket. Returns the commands that restart such containers.
+ */
 async function prepareRestart(
   machine: ServiceMachine,
   socket: string,
@@ -169,6 +173,7 @@ async function prepareRestart(
   return new Set(containers.filter(holdsSocket).map(restartOf));
 }
 
+/** Throws if the engine is in a swarm of Docker's own swarm mode. */
 export function requireNoSwarm({ Swarm }: ApiInfo): void {
   const swarm = Swarm?.LocalNodeState ?? 'inactive';
   if (swarm !== 'inactive')
@@ -196,6 +201,7 @@ function warnOfSocketMounts(machine: ServiceMachine, commands: ReadonlySet<strin
   for (const command of commands) machine.printLine(`  ${command}`);
 }
 
+/** Applies the changed files: stops the engine, gives Docker's socket to natswarm, and starts the engine on the moved socket. */
 async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   machine.printLine(`Moving the engine to ${movedSocket}.`);
   await machine.systemctl('daemon-reload');
@@ -212,7 +218,7 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   scope.throwIfAborted();
 }
 
-/** Stops the daemon and starts its socket unit, with retries: systemd refuses if the service runs, and a client may restart it. */
+/** Stops the daemon and starts its socket unit. systemd refuses that while the daemon runs, and a client may restart it, so it retries. */
 async function startOwnSocket(machine: ServiceMachine): Promise<void> {
   for (let stops = 1; ; stops += 1)
     try {
@@ -231,7 +237,7 @@ async function moveBack(machine: ServiceMachine, wasDaemonRunning: boolean): Pro
   await machine.systemctl('disable', '--now', ownUnit, '--job-mode=ignore-requirements');
   await restoreFiles(machine);
   await machine.systemctl('daemon-reload');
-  // A daemon in a restart loop starts the engine each time, which cancels a stop but not a restart.
+  // `restart` is used instead of a stop and a start. A daemon in a restart loop starts the engine each time, which would cancel a stop.
   await restartEngine(machine, engine, 'restart', dockerSocket);
   // Writing '' removes a file, here the stale socket.
   machine.write(movedSocket, '');
@@ -261,6 +267,7 @@ async function restartEngine(
   await machine.get(socket, '/info');
 }
 
+/** Undoes the changes to the engine's drop-ins and configuration, and to natswarm's settings. The caller removes `unitFile`. */
 async function restoreFiles(machine: ServiceMachine): Promise<void> {
   const service = await machine.systemctl('cat', 'docker.service');
   const config = engineConfigPath(service);
@@ -281,6 +288,7 @@ const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
   !['inactive', 'failed'].includes(await property(machine, unit, 'ActiveState'));
 
 const withEngine = (text: string): string => withSetting(text, 'engine', `unix://${movedSocket}`);
+/** Removes the moved socket from the text of natswarm's settings. Returns '', which deletes the file, if no other setting remains. */
 function withoutEngine(text: string): string {
   // A malformed file keeps its text, but must name the right socket once it is corrected.
   if (!jsonFrom(text)) return restoredConfig(text);

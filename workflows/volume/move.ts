@@ -36,7 +36,7 @@ export async function moveVolumes(
   const failures: string[] = [];
   for (const one of names) {
     const volume = await client.call('volume.get', { id: one });
-    // it may have moved together with an earlier one
+    // The volume may have moved already, together with an earlier volume of this loop.
     if (name === '' && !isThere(volume)) continue;
     const targets = to === undefined ? await rankTargetNodes(client, nodeId, [volume]) : [to];
     await moveTo(client, volume, targets, options).catch((error: unknown) =>
@@ -47,7 +47,10 @@ export async function moveVolumes(
   return 'The source keeps its copy until you run "natswarm volume prune".';
 }
 
-/** Returns the other active nodes, best first: the fewest members of the databases that use `volumes`, and then the least data. */
+/**
+ * Returns the IDs of the ready, active nodes other than `nodeId`, best target first. If `volumes` belong to replicated databases, nodes
+ * with fewer members of those databases come first. Ties go to the node with the least volume data.
+ */
 export async function rankTargetNodes(
   client: Client,
   nodeId: string | undefined,
