@@ -24,6 +24,8 @@ export type { Config };
 
 export const defaultConfigFile = '/etc/natswarm/daemon.json';
 
+// A `Setting` is a row of the table `settings`: its `flag`, such as `state-dir <DIR>`, its parser, and its default, `fallback`.
+// That example has the file key `state-dir` (`nameOf`), the variable NATSWARM_STATE_DIR (`envOf`) and commander's key `stateDir`.
 const allSettings: readonly Setting[] = Object.values(settings);
 const nameOf = (setting: Setting): string => setting.flag.split(' ')[0] as string;
 const envOf = (setting: Setting): string =>
@@ -33,14 +35,19 @@ const optionKey = (setting: Setting): string =>
 
 const isEmptyVariable = (setting: Setting): boolean => process.env[envOf(setting)] === '';
 
-/** Returns a setting's option parser. It ignores an empty variable, since environment files often leave one empty for the default. */
+/**
+ * Returns a setting's parser for commander. `before` is the option's value so far. An empty variable is ignored, because environment files
+ * often leave a variable empty to mean the default.
+ */
 const parserOf = (setting: Setting): ((text: string) => unknown) =>
   ((text: string, before?: never) =>
     text === '' && isEmptyVariable(setting) ? before : parsed(setting, text, before)) as never;
 
+/** Parses a setting's text, after `bare` has removed surrounding whitespace and quotes. */
 const parsed = (setting: Setting, text: string, before?: never): unknown =>
   setting.parse === undefined ? bare(text) : setting.parse(bare(text), before);
 
+/** Adds `--config` and a flag for every setting to the command. Commander also reads each flag's NATSWARM_* variable. */
 export function addDaemonOptions(command: Command): Command {
   command.option(
     '--config <FILE>',
@@ -150,7 +157,7 @@ function parseFile(path: string, read: () => string): ReadonlyMap<string, unknow
   return new Map(Object.entries(parsed));
 }
 
-/** Returns a setting's value: that of a flag or a non-empty variable, or else that of the file, or else the default. */
+/** Returns a setting's value from the first source that has one: a flag, a non-empty variable, the configuration file, the default. */
 function valueOf(
   setting: Setting,
   command: Command,

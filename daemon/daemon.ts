@@ -88,6 +88,7 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   }
 }
 
+/** Starts the daemon's parts, serves until `scope` aborts, and then stops the parts in order. Rejects if the supervisor gives up. */
 async function serve(
   given: Config,
   parts: DaemonParts,
@@ -103,9 +104,11 @@ async function serve(
   await claimDirectory('run-dir', config.runDir);
   const report = actorLog(logger, { actor: 'daemon' });
   const nameServer = new NameServer(config, inherited.dns, actorLog(logger, { actor: 'netplane' }));
+  // Records where the state directory is, for the installers.
   pointToState(config.stateDir, report);
   const executor = await connectEngine(config, parts, files, logger, scope);
   if (executor === undefined) return;
+  // The bypass lets standalone containers reach their own `--dns` servers without delay while natswarm is down.
   // Steps that need a real Docker Engine are skipped if `parts.executor` replaces it.
   const bypass = new GatewayBypass(new EngineClient(config.engineSocket), report);
   if (parts.executor === undefined) background(bypass.follow(scope), report, 'dns_bypass_not_set');
@@ -143,7 +146,8 @@ async function serve(
   // SIGHUP renews the node's certificate.
   const renew = (): void => node.renew();
   process.on('SIGHUP', renew);
-  // `beforeEngineStops` sends this signal. The daemon keeps serving DNS to the containers while they stop.
+  // `beforeEngineStops` sends SIGUSR2. If the machine is shutting down, the node ends its session with the leader. The daemon keeps
+  // running, to serve DNS to the containers while they stop.
   const endSession = async (): Promise<void> => {
     if (await isShuttingDown()) await node.endSession();
   };

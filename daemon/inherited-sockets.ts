@@ -53,15 +53,15 @@ export function pathsByInode(table: string): ReadonlyMap<string, string> {
 }
 
 /**
- * Points the configuration at the engine's moved socket if natswarm itself serves Docker's. A provisioning tool may have replaced
- * daemon.json, and with it the `engine` setting that was written when natswarm took over Docker's socket.
+ * Points the configuration at the engine's moved socket, if natswarm itself serves Docker's default socket. Taking over that socket moves
+ * the engine to `movedSocket`, and writes the `engine` setting. That setting is lost if a provisioning tool replaces daemon.json.
  */
 export const withMovedEngine = (config: Config, inherited: readonly InheritedSocket[]): Config =>
   isDockerSocket(config.engineSocket) && inherited.some(({ path }) => isDockerSocket(path))
     ? { ...config, engineSocket: movedSocket }
     : config;
 
-/** Returns the Unix sockets that serve the API. Throws if the engine's is among them, as the daemon would forward requests to itself. */
+/** Returns the Unix sockets that serve the API. Throws if they include the engine's socket, as the daemon would forward to itself. */
 export function apiSockets(
   { hosts, engineSocket }: Pick<Config, 'hosts' | 'engineSocket'>,
   inherited: readonly InheritedSocket[],

@@ -8,13 +8,17 @@ import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import { listed } from '../../domain/common/words.ts';
 
 /**
- * Wait times, ms. `limit` bounds the wait for pending domains. A route's error counts only after it has lasted for `error`, because its
- * check may be about to be repeated. An unchanged status line is printed again after `silence`.
+ * Wait times, ms. `limit` is the longest wait for pending domains. `error` is how long a route's error must last before it counts, because
+ * the route's check may be about to be repeated. `silence` is the time after which an unchanged status line is printed again.
  */
 const waitMs = { limit: 90_000, error: 5_000, silence: 30_000 } as const;
 
 /**
- * Waits until no domain is pending, and shows what they wait for.
+ * Polls the proxy's domains, prints what they wait for, and resolves with the last list. Each poll applies these rules in order:
+ * - If some route has had an error for `waitMs.error`, the wait ends. While the error is more recent, polling continues.
+ * - A route that waits for a task, or whose error may pass, keeps the wait going until `tasksLimitMs` after the start.
+ * - A pending domain keeps the wait going until `waitMs.limit` after the start.
+ * - Otherwise the wait ends. The result may still have errors or pending domains, which the caller reports.
  * @param tasksLimitMs The time limit for routes that wait for a task.
  */
 export function settledDomains(
@@ -55,6 +59,7 @@ export function settledDomains(
   });
 }
 
+/** Returns the domain's error, or else the reason for its status. */
 export const reasonOf = (domain: ApiDomain | undefined): string | undefined =>
   domain?.Error ?? domain?.Reason;
 

@@ -10,6 +10,9 @@ import { isConfirmed } from '../../client/confirm.ts';
 import { pollUntilResult } from '../../workflows/volume/follow.ts';
 import { statusText } from './status.ts';
 
+// The `natswarm recovery` commands that manage the scheduled backups of the swarm's state, images and volumes. The backups are stored in a
+// repository. The recovery file, which the user keeps outside the swarm, gives access to that repository.
+
 export interface RecoveryOptions {
   readonly host?: string;
   readonly secret?: string;
@@ -24,7 +27,10 @@ export interface RecoveryOptions {
   readonly format?: string;
 }
 
-/** Reports whether the file is this repository's recovery file, and so safe to replace. Another swarm's may be its backups' only key. */
+/**
+ * Reports whether the file is this repository's recovery file, and so is safe to replace. The recovery file of another swarm must not be
+ * overwritten, because it may be the only key to that swarm's backups.
+ */
 function isFileOf(file: string, repositoryId: string | undefined): boolean {
   try {
     return isOwnFile(file) && parseRecoveryFile(readFileSync(file)).repositoryId === repositoryId;
@@ -33,6 +39,7 @@ function isFileOf(file: string, repositoryId: string | undefined): boolean {
   }
 }
 
+/** Runs `natswarm recovery enable`, and writes the recovery file to `--output`. The output path is checked before anything changes. */
 export async function enable(options: RecoveryOptions): Promise<string> {
   const { secret, schedule, verifySchedule, keep, output } = options;
   const client = await Client.at(options.host);
@@ -55,6 +62,7 @@ export async function enable(options: RecoveryOptions): Promise<string> {
     : untilBackedUp(client);
 }
 
+/** Starts all backups now, and waits for them unless detached. */
 export async function backUp(options: RecoveryOptions): Promise<string> {
   const client = await Client.at(options.host);
   await client.call('recovery.backup', {});
@@ -63,8 +71,9 @@ export async function backUp(options: RecoveryOptions): Promise<string> {
     : untilBackedUp(client);
 }
 
+/** Waits until every backup has finished or is overdue, and returns the status report. Sets exit code 1 if any is failed or overdue. */
 async function untilBackedUp(client: Client): Promise<string> {
-  // Backups that were seen finished are remembered, because a frequent schedule may restart one before the slowest has finished.
+  // Finished backups are remembered, because a frequent schedule may start a backup again before the slowest backup has finished.
   const done = new Set<string>();
   const ended = await pollUntilResult(
     () => client.call('recovery.status', {}),
@@ -84,6 +93,10 @@ async function untilBackedUp(client: Client): Promise<string> {
   return statusText(ended, Date.now());
 }
 
+/**
+ * Runs `natswarm recovery status`. Sets exit code 1 if recovery is disabled, or if a backup is overdue, has failed or has failed its test.
+ * With `--strict`, it also sets exit code 1 for data that is neither backed up nor explicitly excluded.
+ */
 export async function status(options: RecoveryOptions): Promise<string> {
   const found = await (await Client.at(options.host)).call('recovery.status', {});
   const hasGap = options.strict && found.NotCovered.some(({ Excluded }) => !Excluded);

@@ -17,7 +17,7 @@ export const printLine = (line: string): boolean =>
   process.stdout.write(`${printableLine(line)}\n`);
 export const warn = (line: string): boolean => process.stderr.write(`${line}\n`);
 
-/** Prints the docker CLI's and the daemon's warnings, except those about Traefik labels, which a deploy prints itself for all services. */
+/** Prints the docker CLI's and the daemon's warnings. It omits warnings about Traefik labels, which the deploy prints separately. */
 export function showWarnings(cliOutput: string, warnings: readonly string[] = []): void {
   const all = cliOutput + warnings.map((line) => `${line}\n`).join('');
   process.stderr.write(
@@ -29,6 +29,7 @@ export function showWarnings(cliOutput: string, warnings: readonly string[] = []
 export const exceedsRelease = (request: object): boolean =>
   Buffer.byteLength(JSON.stringify(request)) > limits.transactionBytesMax;
 
+/** Reports whether the daemon has rejected a request as too large. `exceedsRelease` is the check before sending. */
 export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
@@ -64,7 +65,12 @@ export const progressOf = ({ Progress }: ReleaseView): readonly NamedProgress[] 
 export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseView): string =>
   `release ${number} was ${Outcome}; see "natswarm release ls ${shellWord(stack)}"`;
 
-/** Shows the progress of a release. Rejects unless it succeeds. */
+/**
+ * Prints the progress of a release until it ends. Resolves if the release succeeds, and otherwise rejects:
+ * - with the failure report, if the release has failed and no rollback follows;
+ * - after showing the rollback's steps, if the release was rolled back fully (`rolled-back`) or partly (`failed` with `Undone`);
+ * - with a short notice, if the release was replaced or cancelled.
+ */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
   const narrator = new Narrator(printLine);
   let [report, stepsShown] = ['', 0];

@@ -54,6 +54,7 @@ function historyLines(
   ];
 }
 
+/** Returns a line for each service that the stack's newest release still waits for, if that release is running or has failed. */
 async function waitsOf(
   { Releases: [newest] }: StackHistory,
   { host }: ReleaseOptions,
@@ -65,6 +66,7 @@ async function waitsOf(
   );
 }
 
+/** Runs `natswarm release ls`: returns the release history of one stack, or of all stacks. */
 export async function list(stack: string | undefined, options: ReleaseOptions): Promise<string> {
   const found = await operationsAt(options.host)('release.list', { stack });
   if (stack !== undefined && found.length === 0)
@@ -89,6 +91,10 @@ export async function diff(
   return changeLines(changes).map(printableLine).join('\n') || 'No differences.';
 }
 
+/**
+ * Runs `natswarm release rollback`: previews the changes, prompts on a terminal, and submits the rollback as a release.
+ * @param to The number of the release to restore. If it is undefined, the leader chooses. The preview's `Restores` is the chosen number.
+ */
 export async function rollback(
   stack: string,
   to: number | undefined,
@@ -112,8 +118,8 @@ export async function rollback(
   const call = retryingCall(api, timeout);
   const request = {
     id: stack,
-    // The previewed release is named, so that exactly that one is restored. If the preview shows no changes, the user's argument is
-    // passed on instead, because naming a release would also reset the services' replica counts.
+    // Request the previewed release by number, so that exactly that release is restored. If the preview shows no changes, the user's
+    // argument is passed on instead, because naming a release would also reset the services' replica counts.
     to: plan.Changes.length > 0 ? plan.Restores : to,
     ignoreImages,
     detach,

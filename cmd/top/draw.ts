@@ -40,7 +40,7 @@ const codes: Readonly<Record<Colour, string>> = { bold: '1', dim: '2', red: '31'
 const gap = '  ';
 /** Minimum width of the column of names, if the terminal is wide enough. */
 const nameWidthMin = 12;
-/** The last column takes at most this width from the names, so that a template's job counts are cut off first. */
+/** The name column shrinks for at most this much of the last column. Longer text there, such as a job template's counts, is cut off. */
 const lastWidthMax = 20;
 const empty: Line = { text: '' };
 
@@ -67,7 +67,7 @@ export function draw(
   const tasks = selection === undefined ? taskRows(usage) : [];
   // two empty lines and two lines of titles
   const tableLines = Math.max(0, maxLines - top.length - 4);
-  // The nodes get up to half of the lines, and any that the second table does not need.
+  // The node table gets up to half of the lines, plus the lines that the table of services or tasks does not need.
   const nodeLines = Math.min(
     nodes.length,
     Math.max(Math.ceil(tableLines / 2), tableLines - rows.length),

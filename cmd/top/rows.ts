@@ -32,8 +32,9 @@ const unknownUsage = [unknown, unknown] as const;
 export const nodeTitles = ['NODE', 'STATE', 'CPU', 'MEMORY', 'DISK', 'TASKS'] as const;
 
 /**
- * Returns a row for each node, with its load and its running and desired tasks. `cells` describes the tasks in parallel arrays: each
- * index has a state, and positions in `nodes` and `services`. An unused index has the service -1.
+ * Returns a row for each node, with its load and its running and desired tasks. The state's `cells`, unlike a row's `cells`, describes
+ * all tasks as parallel arrays. Task `i` has the state `cells.state[i]`, runs on `nodes[cells.node[i]]`, and belongs to
+ * `services[cells.service[i]]`. An unused index has the service -1.
  */
 export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
   const tasks = nodes.map((): Tasks => ({ running: 0, wanted: 0 }));

@@ -27,7 +27,8 @@ export async function restoreNode(
   from: string,
   options: VolumeOptions,
 ): Promise<string> {
-  // A home is the copy that holds a volume's data. It may be `missing` from its node, or `abandoned` by tasks that continued elsewhere.
+  // A home is the copy that holds a volume's data. Its state is `live`, `missing` if the data is gone from the node, or `abandoned` if the
+  // volume's tasks have continued on another node.
   const isHomeOnNode = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
     [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
   const all = await client.call('volume.list', {});
@@ -52,6 +53,7 @@ export async function restoreNode(
   }
   const failures: string[] = [];
   const { Enabled } = await client.call('recovery.status', {}).catch(() => ({ Enabled: false }));
+  // With recovery enabled, the images are backed up too. They are restored first, and a failure does not stop the volumes' restore.
   if (Enabled)
     await restoreImages(client).catch((error: unknown) => failures.push(errorText(error)));
   // Volumes that share a service or a backup job form a group, which is restored to one node.
@@ -118,8 +120,8 @@ async function restoreGroup(
 }
 
 /**
- * Returns a volume's restorable snapshots, and rejects if there are none. If its tasks have continued elsewhere, the lost data is in an
- * earlier backup history, not the current one.
+ * Returns a volume's restorable snapshots, and rejects if there are none. If the volume's tasks have continued on another node, their new
+ * data is in the current backup history. The snapshots of the lost data are then taken from an earlier history.
  */
 async function snapshotsOf(
   client: Client,

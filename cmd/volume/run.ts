@@ -29,6 +29,10 @@ import { prune } from './prune.ts';
 
 type Run = (client: Client, name: string, options: VolumeOptions) => Promise<string | undefined>;
 
+/**
+ * The `natswarm volume` subcommands. Each resolves with the text to print. A copy is a volume's data on one node. The home is the node
+ * whose copy the tasks use, and the other copies are leftovers. A transfer is a move, restore or import that the swarm is running.
+ */
 const commands = {
   ls: list,
   move: moveVolumes,
@@ -87,6 +91,7 @@ const commands = {
 
 export type VolumeCommand = keyof typeof commands;
 
+/** Connects to the daemon and runs a subcommand. A name that starts with `.` is a directory, and is made absolute. */
 export const runVolumeCommand = async (
   verb: VolumeCommand,
   name: string,

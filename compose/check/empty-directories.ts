@@ -20,12 +20,15 @@ import type { ComposeProject } from '../translate/stack-file.ts';
 import { deployedAs } from '../translate/stateful.ts';
 
 /*
- * `./data` is a different directory in each checkout and on each manager. A deploy is refused if a service would write to one without
- * data, while the directory that it replaces has some. That earlier directory is:
+ * `./data` is a different directory in each checkout and on each manager. A deploy is refused if a service would write to a directory
+ * without data, while the directory that it used earlier has data. That earlier directory, the mount's "origin", is:
  *
- * 1. the one that the deployed service mounts at the same target; or else
- * 2. a recorded one that the stack's services have used as the same project path; or else
- * 3. the same path on its recorded home (the node that holds its data), if that is another node.
+ * 1. the directory that the deployed service mounts at the same target in the container; or else
+ * 2. a tracked directory that the stack's services have used as the same project path, such as `/old/data` for `/new/data`; or else
+ * 3. the same path on the directory's home (the node that holds its data), if the home is another node.
+ *
+ * A directory is "tracked" if the swarm keeps a record of it. A copy's `Users` are the services that mount it, and `here` is this node.
+ * A "placeholder" is a file that every clone has, such as an unchanged README, and does not count as data.
  */
 
 /** Reports whether a directory on this machine has no data apart from ignored files, by the same rule as the nodes use. */
@@ -49,9 +52,9 @@ interface Origin {
   readonly path: string;
   readonly hostname: string;
   readonly isHere: boolean;
-  /** The swarm's record of the directory, if it tracks it. */
+  /** The swarm's record of the directory, if the directory is tracked. */
   readonly record?: LocalVolume;
-  /** A deployed service mounts it, so it cannot be released. */
+  /** True if a deployed service mounts the directory. `natswarm volume release` cannot be suggested then. */
   readonly isInUse: boolean;
 }
 
@@ -67,7 +70,7 @@ export async function refuseEmptyDirectories(
   for (const mount of mounts)
     for (const origin of originsOf(mount, mounts, project, swarm))
       if (await leavesDataBehind(mount, origin, swarm)) suspects.push([mount, origin]);
-  // The nodes can inspect directories that this user cannot read.
+  // Ask the nodes, which can inspect directories that this user cannot read. An origin that they report as absent is no reason to refuse.
   const surveyed = await api.survey(suspects.flatMap(([, { record }]) => record?.ID ?? []));
   const lines = suspects
     .filter(([, { record }]) => !surveyed.some(({ ID, Absent }) => Absent && ID === record?.ID))
@@ -78,7 +81,7 @@ export async function refuseEmptyDirectories(
     );
 }
 
-/** Reports whether the mount has no data while its origin may have some. */
+/** Reports whether the mount has no data while its origin may have data. An origin on another node is assumed to have data. */
 async function leavesDataBehind(
   { path }: ProjectMount,
   origin: Origin,
@@ -116,7 +119,10 @@ async function lacksData(
   }
 }
 
-/** Returns the writable mounts whose data comes from this machine: those pinned here, and those whose volume this deploy would fill. */
+/**
+ * Returns the writable mounts whose data comes from this machine: bind mounts of services that are pinned to this node, and new volumes
+ * that this deploy would fill from a project directory. Directories that the directories label lists as `PATH=none` are left out.
+ */
 function projectMounts(
   { services = {} }: ComposeProject,
   volumes: readonly DirectoryVolume[],
@@ -153,8 +159,8 @@ const deployedMounts = (service: ApiService | undefined) =>
   service?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? [];
 
 /**
- * Returns the location of a mount such as `../data` if the deployed service has it under another parent. Such a path is outside the
- * project, but differs between checkouts too.
+ * Returns the location of a mount such as `../data`, if the deployed service mounts the same path under another parent: `/v1/data` before,
+ * and `/v2/data` now. Such a path is outside the project directory, but it also differs between checkouts.
  */
 function siblingLocationOf(
   service: string,
@@ -194,8 +200,8 @@ function originsOf(
   return tracked.flatMap((record) => {
     const homes = record.Copies.filter(({ State }) => State === 'live');
     const isSamePath = record.Path === mount.path;
-    // The same path falls under rule 3, unless its data is on this node. Another path falls under rule 2, unless the stack already mounts
-    // the new one.
+    // A record with the mount's path falls under rule 3, unless its data is on this node. A record with another path falls under rule 2,
+    // unless a deployed service already mounts the new path.
     if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
     if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
     const originHomes = homes.filter(({ Users, FormerUsers = [], Available }) => {
@@ -223,7 +229,10 @@ const originAt = (
   isInUse: Users.length > 0,
 });
 
-/** Returns the nodes' directories in which the deployed service has this source. If it is untracked, only this machine is checked. */
+/**
+ * Returns the origins for rule 1: `path` on each node where the swarm has recorded that the deployed service uses it. If there is no such
+ * record, the origin is `path` on this machine, unless the service last ran on another node.
+ */
 function mountedOrigins(path: string, deployed: ApiService, swarm: Swarm): readonly Origin[] {
   const { tracked, here } = swarm;
   const recorded = tracked

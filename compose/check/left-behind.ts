@@ -19,6 +19,7 @@ import type { ComposeProject } from '../translate/stack-file.ts';
 export interface PreDeployState {
   readonly stack: string;
   readonly services: readonly ApiService[];
+  /** The swarm's records of local volumes and directories. Only a directory has a `Path`. Each of the `Copies` is the data on one node. */
   readonly tracked: readonly LocalVolume[];
   /** Follows symbolic links, if this machine is a node. */
   readonly resolve: (source: string) => string;
@@ -32,6 +33,7 @@ const isReached = ({ ID, Path }: LocalVolume, sources: readonly string[]): boole
       : isWithin(source, Path) || (!isSystemPath(source) && isWithin(Path, source)),
   );
 
+/** Returns the sources of a deployed service's writable mounts. */
 const writtenBy = ({ Spec }: ApiService): readonly string[] =>
   (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).flatMap(({ Source = '', ReadOnly }) =>
     ReadOnly ? [] : Source,
@@ -79,13 +81,14 @@ export function leftBehindWarnings(
   const trackedDirectories = tracked.filter(
     ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
   );
-  // A "user" of a volume or directory is a service that mounts it. It is dropped if it is of this stack, but no longer in the file.
+  // A "user" of a volume or directory is a service that mounts it. A user is "dropped" if it belongs to this stack, but is no longer in
+  // the Compose file.
   const isDropped = (user: string): boolean =>
     user.startsWith(`${stack}_`) && !Object.hasOwn(wanted, user.slice(stack.length + 1));
   return Object.entries(wanted).flatMap(([name, service]) => {
     const fullName = `${stack}_${name}`;
     const deployed = services.find(({ Spec }) => Spec.Name === fullName);
-    // a new service with data may be a renamed one
+    // A new service with a writable mount may be a dropped service under a new name.
     const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
     // The first kind of warning: the service has another source at the same target.
     const changed = changedPaths(service, deployed, before);
@@ -95,8 +98,10 @@ export function leftBehindWarnings(
         ?.Copies.find(({ State }) => State === 'live');
       return `Warning: ${changedMountText(name, change, home && ` on node ${home.Hostname}`)}.`;
     });
-    // The second kind: no mount leads to the data any more, not even through a symbolic link or a parent directory. It is given if this
-    // service has used the data, or if a dropped service has, this one may be its new name, and no other service takes the data over.
+    // The second kind of warning: none of the service's mounts leads to the data any more, not even through a symbolic link or a parent
+    // directory. The warning is given in two cases:
+    // - This service has used the data.
+    // - A dropped service has used the data, this service may be its renamed successor, and no service in the file mounts the data.
     const resolved = sourcesOf(service).map(resolve);
     const unmountedWarnings = trackedDirectories
       .filter(

@@ -43,7 +43,7 @@ const unset = 'not set';
 export interface NetworkDrift {
   /** Names the settings, and the remedy. */
   readonly text: string;
-  /** The file declares isolation or encryption that the network's traffic would not get. */
+  /** True if the file declares the network `internal` or encrypted, but its traffic would not be isolated or encrypted. */
   readonly lacksProtection: boolean;
 }
 
@@ -147,8 +147,8 @@ function canonicalSubnet(subnet: string): string {
 }
 
 /**
- * Returns the subnet difference, or nothing if a new network could get the deployed subnets. The swarm chooses the subnets that the file
- * leaves open: one for IPv4 if there is none, and as many as it takes to pair IPv4 and IPv6 subnets.
+ * Returns the subnet difference, or nothing if creating the network from the file could result in the deployed subnets. The swarm adds
+ * subnets to the declared ones: an IPv4 subnet if none is declared and, on a network with IPv6, as many as give both families equal counts.
  */
 function subnetSettings(
   declared: readonly string[],

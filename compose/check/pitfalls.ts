@@ -1,9 +1,11 @@
 // Notes about Compose fields that are deployed unchanged, but behave differently in a swarm.
+// `note(field, text, kind)` records a warning for the user. With the kind `remark`, it is only information and needs no action.
 import { isDockerSocket } from '../../domain/spec/docker-socket.ts';
 import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import type { Note } from '../translate/supported-fields.ts';
 import type { ComposeService, ComposeServices } from '../translate/service.ts';
 
+/** Notes a bind mount of Docker's socket, through which a service sees only the containers of its own node. */
 export function noteDockerSocket({ volumes = [], deploy }: ComposeService, note: Note): void {
   // A global service is meant to see only its own node, so it gets just a remark.
   const kind = deploy?.mode?.startsWith('global') ? 'remark' : undefined;
@@ -37,7 +39,7 @@ export function noteRoutedNames(
     hostname: [hostname],
     container_name: [container_name],
     links: links.map((link) => link.split(':')[1]),
-    // the hostname has become an alias
+    // The translation has added the hostname to the aliases. It is left out here, so that it is noted only once.
     aliases: aliases.filter((alias) => alias !== hostname),
   };
   for (const [field, values] of Object.entries(names))
@@ -124,7 +126,7 @@ export function noteSecretModes({ secrets = [] }: ComposeService, note: Note): v
     );
 }
 
-/** Returns remarks about differences that follow from a field's absence. They apply to nearly every service, so they name none. */
+/** Returns remarks about differences that follow from a field's absence. They apply to nearly every service, so no service is named. */
 export function generalRemarks(services: ComposeServices): readonly string[] {
   const all = Object.values(services);
   const remarks = {

@@ -1,6 +1,7 @@
 /*
  * natswarm up to 0.4 deployed some files with other modes, sent metadata files, and omitted the devices that an older Compose prints.
- * Deploying an unchanged project corrects that and replaces the tasks. The user did not request it, so it must not take the service down.
+ * Deploying an unchanged project now corrects such a service, which replaces its tasks. The user did not ask for that replacement, so it
+ * must not take the service down. This module refuses the deploy if the replacement tasks could not be placed on any node.
  */
 
 import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
@@ -35,7 +36,7 @@ const probeMount = {
   ReadOnly: true,
 } as const;
 
-/** Throws if a service that the deploy corrects would get more pending tasks than it has. Sends no request without such a service. */
+/** Throws if a corrected service would have more pending tasks after the deploy than now. Sends no request if nothing is corrected. */
 export async function refuseUnplaceable(
   api: Pick<StackApi, 'stack' | 'call'>,
   stackFile: Fields,

@@ -11,15 +11,16 @@ import type { DirectoryVolume } from '../translate/portable-mounts.ts';
 import { isMetadataFile } from '../read/project-files.ts';
 
 /*
- * A volume's seed describes the project files with which it was filled. Each fingerprint is a kind, a hash of the path and a hash of
- * the content:
+ * A volume that stands in for a project directory is filled once. Its seed is a list of fingerprints of the files that it was filled with,
+ * so that a later deploy can detect changed files. A fingerprint is a letter for its kind, a hash of the path and a hash of the content:
  *
  * - `t`: a file that Git tracks.
- * - `u`: a file that Git neither tracks nor ignores. It was copied too, so committing it later is no change.
- * - `a`: all tracked files together, if there are too many to list.
+ * - `u`: a file that Git neither tracks nor ignores. Such a file was copied too, so committing it later does not count as a change.
+ * - `a`: a single hash of all tracked files together, if there are too many to list.
  */
 export type Seed = readonly string[];
 
+/** The project directory. `separate` lists the paths in it that reach the services in another way than through this volume. */
 type Source = Pick<DirectoryVolume, 'dir' | 'separate'>;
 
 const hash = (text: string): string =>

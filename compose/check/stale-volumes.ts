@@ -15,8 +15,9 @@ import type { StackApi } from '../stack-api.ts';
 const deletionNoticedS = 60;
 
 /**
- * Lists the tracked volumes. If one that stands in for a directory has just been deleted with its stack, it waits until the leader has
- * noticed. Otherwise the deploy would take the volume for filled, and start on an empty one.
+ * Lists the volumes that the swarm tracks. A volume that stands in for a directory may just have been deleted with its stack. In that case
+ * this waits until the leader has noticed the deletion. Otherwise the deploy would consider the volume filled, and services would start
+ * with an empty volume.
  */
 export async function settledVolumes(
   api: StackApi,
@@ -63,6 +64,7 @@ export async function checkSeeds(
   const surveyed = await api.survey(volumes.map(({ name }) => name));
   for (const volume of volumes) {
     const { name, dir, isExcluded } = volume;
+    // A volume has a "home" once the swarm has recorded the node that holds its data.
     const isFilled = hasHome(tracked, name);
     const recorded = isFilled ? surveyed.find(({ ID }) => ID === name)?.Seed : undefined;
     // The volume is new, or was filled without a seed. Either way, the directory's present files become its seed.
@@ -85,7 +87,7 @@ export async function checkSeeds(
 const refusalText = (volume: string, path: string, changes: readonly string[]): string =>
   `./${path} has changed since it was copied to the volume ${volume} (${listed(changes, 5)}). To send its files with each deploy, mount it with ":ro" in every service. If the application writes a file itself, stop tracking it with "git rm --cached FILE". To keep the volume as it is, add "./${path}=none" to the label ${directoriesLabel} in deploy.labels, which also excludes it from backups.`;
 
-/** Stores the seeds; call it after the volumes are filled. If the swarm rejects one, as during a transfer, a later deploy records it. */
+/** Stores the seeds; call it after the volumes are filled. A rejected seed, as during a volume's transfer, is left to a later deploy. */
 export async function recordSeeds(api: StackApi, seeds: NewSeeds): Promise<void> {
   for (const [id, files] of seeds)
     await api.call('volume.seed', { id, files }).catch((error: unknown) => {

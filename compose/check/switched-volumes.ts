@@ -1,5 +1,6 @@
 // Changing a volume's key or `name` creates a new, empty volume. This module warns about the volumes with data that a service would
-// therefore stop mounting.
+// therefore stop mounting. A "dropped" service is deployed, but no longer in the Compose file. `tracked` lists the swarm's records of local
+// volumes. A tracked volume "has a home" if a node is recorded as holding its data, and that node's copy is normally in the state `live`.
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import { hasHome, type LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { anonymousVolumeName } from '../../domain/spec/labels/volume.ts';
@@ -38,7 +39,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
   return Object.entries(wanted).flatMap(([name, service]) => {
     const [fullName, mounts] = [`${stack}_${name}`, mountsOf(service)];
     const deployed = services.find(({ Spec }) => Spec.Name === fullName);
-    // A new service may be a renamed one.
+    // The volumes that the service has written to. A new service may be a dropped service under a new name, so it inherits their volumes.
     const written = deployed
       ? namedVolumesOf(deployed, swarm)
       : dropped.flatMap((one) => [
@@ -56,7 +57,8 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
         const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
         return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
       });
-    // The second kind: a volume is no longer mounted at all. For a service that is not deployed, the swarm's record of former users tells.
+    // The second kind of warning: a volume is no longer mounted at all. If the service is not deployed, its earlier volumes are found
+    // through the swarm's record of each volume's former users.
     const unmounted = (deployed ? noLongerMounted : volumesBeforeRemoval(fullName, mounts, swarm))
       .filter(({ Source }) => !changes.some(({ from }) => from === Source))
       .flatMap(({ Source }) =>
@@ -78,7 +80,7 @@ const standsInForDirectory = (name: string, stack: string): boolean =>
 const mountsWithSource = ({ Spec }: ApiService) =>
   (Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(({ Source }) => Source);
 
-/** Returns the mounts of named volumes that may have the service's data. That includes those that the swarm does not track, such as NFS. */
+/** Returns the mounts of named volumes that may have the service's data, including volumes that the swarm does not track, such as NFS. */
 function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonly NamedMount[] {
   const isLost = (name: string): boolean =>
     tracked.some(({ ID }) => ID === name) && liveCopiesOf(tracked, name).length === 0;

@@ -18,18 +18,22 @@ interface Mismatch {
   readonly actual: string;
 }
 
-/** A volume that exists with another device or file server than its file declares, or with none. */
+/** An existing volume whose device or file server address differs from the Compose file, or is not set at all. */
 export interface DeviceChange {
   readonly key: string;
   readonly name: string;
   readonly device: Mismatch | undefined;
   readonly addr: Mismatch | undefined;
-  /** Only `addr` differs, and the stack is already deployed with the declared one. That is no reason to refuse its other changes. */
+  /** True if only `addr` differs, and the services are already deployed with the declared address. The deploy then warns, but proceeds. */
   readonly onlyWarns: boolean;
+  /** The driver and options with which a deployed service mounts the volume, if any. */
   readonly deployed: DriverConfig;
 }
 
-/** Compares the file with the nodes' volumes, or with the deployed services if a node has not reported. */
+/**
+ * Returns the volumes whose declared device or file server address is not in force. It compares the Compose file with what the nodes
+ * report about their volumes. If there is no such report, it compares the file with the mounts of the deployed services.
+ */
 export async function deviceChanges(
   api: Pick<StackApi, 'stack' | 'survey'>,
   project: ComposeProject,
@@ -96,8 +100,9 @@ export const deviceChangeText = ({ key, name, device, addr }: DeviceChange): str
   ].join('\n  ');
 
 /**
- * Gives these volumes their deployed driver and options. The declared ones would replace the tasks, hide the difference from the next
- * deploy, and make a local volume look like network storage, which is neither pinned nor backed up.
+ * Returns the project with the deployed driver and options restored for the volumes in `changes`. Deploying the declared options would
+ * replace the tasks, and hide the difference from the next deploy. It could also make a local volume look like network storage, which is
+ * neither pinned to a node nor backed up.
  */
 export function withDeployedDevices(
   project: ComposeProject,

@@ -25,7 +25,7 @@ export interface PlanRow {
 }
 
 export interface PlanFacts {
-  /** Secrets and configs get new content under their names. */
+  /** True if the deploy may give a secret or config new content under the same name. `docker stack deploy` refuses that. */
   readonly renewsContents?: boolean | undefined;
   /** The image that the manager would give each service; unknown if it refuses the stack. */
   readonly images?: ReadonlyMap<string, SpecImage> | undefined;
@@ -82,7 +82,8 @@ export function planRow(
   if (verb === 'create') return row('+');
   // What remains is an update of a secret or config.
   const { Labels, Data } = body as NonNullable<ApiObject['Spec']>;
-  // The API never shows a secret's data, so only the manager can compare it. A secret with a driver has none.
+  // The API never shows a secret's data, so only the manager can compare it. A secret with a driver has no data to compare.
+  // `content` is undefined if the manager has not compared the secret.
   const content = noun === 'secret' && Data ? secrets?.get(name) : shownContentChange(found, Data);
   const hasOtherLabels = !sameData(Labels ?? {}, found?.Spec?.Labels ?? {});
   if (content === undefined)

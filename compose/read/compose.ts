@@ -29,7 +29,7 @@ const howToInstall =
   'https://github.com/docker/compose/releases as ~/.docker/cli-plugins/docker-compose and make it executable. ' +
   'docker stack deploy and natswarm plan read stack files without it.';
 
-/** Runs Compose without a daemon. Version 2 and the docker CLI would contact theirs, which may take an SSH login. */
+/** Runs Compose with a dummy daemon address. Otherwise Compose 2 and the docker CLI contact the daemon, which may need an SSH login. */
 function run(
   [program, ...subcommand]: Program,
   args: readonly string[],
@@ -39,7 +39,7 @@ function run(
   return runProcess([program, '--host', 'unix:///dev/null', ...subcommand, ...args], {
     env: process.env,
     stdio: [stdin, 'pipe', 'pipe'],
-    // As a plugin, Compose is a child of the docker CLI, and outlives it while it waits for a file.
+    // As a plugin, Compose is a child of the docker CLI, and would outlive the CLI while waiting for a file. So it gets a process group.
     detached: true,
     endsAtExit: true,
     ...options,
@@ -66,7 +66,10 @@ export async function findCompose(): Promise<Program> {
 /** Arguments that print the project. The consistency check is off, because swarm services may combine container_name and replicas. */
 const printConfigArgs = ['config', '--format', 'json', '--no-consistency'];
 
-/** Reads a project with Docker Compose. Rejects with its error, which names the file and the line. */
+/**
+ * Reads a project with `docker compose config`. Rejects with Compose's error, which names the file and the line. Compose runs again to get
+ * what its output lacks: the secrets that only proxy routes use, and the values of the variables that secrets and configs name.
+ */
 export async function readProject(
   compose: Program,
   { file = [], envFile = [], profile = [], input }: ComposeOptions,
@@ -98,7 +101,8 @@ export async function readProject(
     };
     let withUnusedSecrets = await read(...projectArgs, '--all-resources', ...printConfigArgs);
     if (withUnusedSecrets === undefined) {
-      // Compose 2.26 prints unused secrets only without interpolation, so a second project has to use them.
+      // Compose 2.26 prints unused secrets only without interpolation. So read their raw definitions, and write a temporary project that
+      // uses those secrets, for Compose to interpolate.
       const named = [...projectArgs, '--project-name', project.name ?? ''];
       const raw = await read(...named, ...printConfigArgs, '--no-interpolate');
       const secretsFile = join(scratchDir, 'secrets.json');

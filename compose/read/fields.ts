@@ -29,7 +29,10 @@ const noGpu = 'ignored; to use a GPU, allow its devices on the nodes and list th
 const anyAddress =
   'ignored; addresses are assigned dynamically, so connect by service name. A setting that needs the address, such as "dns", will not reach the service';
 
-/** The fields of each section, by its path. `*` stands for any name, and a list counts as its elements. Unlisted sections pass whole. */
+/**
+ * The fields of each section, by the section's path. `*` stands for any name. The path of a list, such as `services.*.ports`, describes
+ * each of its elements. A section that is not listed here is passed to `docker stack deploy` unchanged.
+ */
 const places: Readonly<Record<string, Place>> = {
   '': {
     deployed: 'services networks volumes secrets configs',

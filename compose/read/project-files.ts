@@ -29,6 +29,7 @@ export interface ProjectFile {
   readonly stats: Stats;
 }
 
+/** Reports whether a file is world-readable. */
 export const isPublic = ({ mode }: Stats): boolean => (mode & 0o004) !== 0;
 
 /** Reports whether the deployed service has this mount as a bind mount. */
@@ -60,7 +61,10 @@ export function isMetadataFile(path: string, exists: (path: string) => boolean):
   return described !== name && exists(join(dirname(path), described));
 }
 
-/** Mounts the files in the service as configs. A file that is not world-readable becomes a secret, because the API shows configs. */
+/**
+ * Returns the service with the files mounted as configs, and adds their definitions to `contents`. A file that is not world-readable
+ * becomes a secret instead, because the API shows the content of configs.
+ */
 export function withFiles(
   service: ComposeService,
   files: readonly ProjectFile[],

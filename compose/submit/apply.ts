@@ -31,7 +31,11 @@ interface ApplyContext extends ApplyOptions {
   readonly warn: (line: string) => void;
 }
 
-/** Deploys a stack from the client, if it is too large for a release. Waits until it runs. Resolves with the result of `verify`. */
+/**
+ * Deploys a stack step by step from the client. This is the fallback for a stack that is too large for a release, which the leader would
+ * apply. It renews secrets and configs, prunes services, sends the stack in parts, and unless detached waits until the stack runs.
+ * Resolves with the result of `verify`. On a failure it rejects, after a rollback if `--rollback-on-failure` is set.
+ */
 export async function applyStack(
   api: StackApi,
   content: Fields,
@@ -42,6 +46,7 @@ export async function applyStack(
   // The snapshot exists only with `--rollback-on-failure`, so its presence stands for that flag below.
   const snapshot = rollbackOnFailure === true ? await snapshotStack(api) : undefined;
   const pruned = options.prune === true ? await prunedServices(api, content) : [];
+  // The parts order the writes: jobs that run before updates come first, and then services that take over another service's route.
   const parts = partsOf(content, await routeTakers(api, content));
   let lines: readonly string[];
   try {

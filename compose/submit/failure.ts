@@ -14,7 +14,7 @@ import type { StackApi } from '../stack-api.ts';
 
 export type NamedProgress = readonly [name: string, ServiceProgress];
 
-/** Prefixes a text with a service's name, unless it starts with it. Texts about routes do, because a site has several services. */
+/** Prefixes a text with a service's name, unless the text starts with it. A route's text names its service, as a site has several. */
 export const namedLine = (name: string, text: string): string =>
   text.startsWith(`${name} `) ? text : `${name}: ${text}`;
 
@@ -22,7 +22,10 @@ const shownMax = { services: 3, tasks: 3, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
 
-/** Returns the tasks that the deploy created, newest first. If some have exited, it omits the rest, which are healthy or a rollback's. */
+/**
+ * Returns the service's tasks that the deploy created, newest first. If some of them have exited, only the exited tasks are returned,
+ * because the other tasks are healthy or were created by a rollback.
+ */
 function tasksOfDeploy(
   { ID, UpdateStatus, JobStatus }: Service,
   all: readonly ApiTask[],
@@ -37,7 +40,7 @@ function tasksOfDeploy(
   return ended.length > 0 ? ended : own;
 }
 
-/** Returns the services that this one waits for: its dependencies, its pre-update job, a sidecar's owner, and those in `volumes_from`. */
+/** Returns the services that a service waits for: its dependencies, its pre-update job, its owner as a sidecar, and its `volumes_from`. */
 const namesNeededBy = ({ Labels, TaskTemplate }: ServiceSpec): readonly (string | undefined)[] => [
   ...startsAfter(Labels),
   jobBefore(Labels),
@@ -80,18 +83,23 @@ async function healthLines(
   return [`${title}:`, ...excerptOf(lines).map(indented)];
 }
 
-/** Describes a failed deploy. Services that only wait for another failing service are not blamed. */
+/**
+ * Returns the report of a failed deploy: a headline, each failing service's problem, log and health check excerpts, and advice.
+ * The headline and the excerpts leave out "blocked" services, which only wait for another failing service, unless all are blocked.
+ * @param outcome The end of the headline, such as "cannot be reached".
+ * @param services The failing services, each with the text of its problem.
+ */
 export async function failureReport(
   api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
   outcome: string,
   services: readonly NamedProgress[],
 ): Promise<string> {
-  // the report is needed most when the swarm does not respond
+  // Errors are ignored here, because the report is needed most when the swarm does not respond.
   const [deployedServices, tasks] = await Promise.all([
     api.list<Service>('services').catch(() => []),
     api.list<ApiTask>('tasks').catch(() => []),
   ]);
-  // an entry may also be a node, a site or the swarm itself
+  // An entry of `services` may also name a node, a site or the swarm itself. This returns undefined for such an entry.
   const serviceOf = (name: string) => deployedServices.find(({ Spec }) => Spec.Name === name);
   const isFailing = (name: string | undefined): boolean =>
     services.some(([one]) => one === name || one === `${api.stack}_${name}`);
@@ -100,8 +108,9 @@ export async function failureReport(
     isFailing(peer.Spec.Name) &&
     quorumOf(peer.Spec) === quorumOf(Spec) &&
     tasksOfDeploy(peer, tasks).length > 0;
-  // A service is blocked if it only waits for another failing one: as a database member whose turn has not come, or because it needs that
-  // service and none of its own new tasks has got past scheduling.
+  // A service is blocked in two cases:
+  // - It is a database member without new tasks, and another member that was updated first is failing.
+  // - It needs a failing service (`namesNeededBy`), and all of its own new tasks are still unassigned or pending.
   const isBlocked = ([name]: NamedProgress): boolean => {
     const service = serviceOf(name);
     if (service && isMemberSpec(service.Spec) && tasksOfDeploy(service, tasks).length === 0)

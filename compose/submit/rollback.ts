@@ -6,6 +6,8 @@ import { suspended } from '../../domain/releases/suspended.ts';
 import type { StackApi } from '../stack-api.ts';
 import { rotations } from './contents.ts';
 
+// The client-side rollback of `--rollback-on-failure`, for a stack that is too large to be deployed as a release (see apply.ts).
+
 const nonServiceKinds = ['secrets', 'configs', 'networks'] as const;
 const idOf = ({ ID, Id }: ApiObject): string => ID ?? Id ?? '';
 const nameOf = ({ Name, Spec }: ApiObject): string => Spec?.Name ?? Name ?? '';
@@ -38,8 +40,8 @@ const update = (
   api.sendRequest('POST', `/services/${ID}/update?version=${Version.Index}${query}`, spec);
 
 /**
- * Stops a service and frees its ports, in place of a removal that could not be undone: the API does not reveal registry credentials
- * or pinned images. Jobs are left alone, because an update would run them.
+ * Stops a service and frees its ports, instead of removing it. A removal could not be undone, because the API does not reveal the
+ * service's registry credentials or pinned images. Jobs are left alone, because an update would run them.
  */
 export async function suspend(api: StackApi, service: ApiService): Promise<void> {
   const { Spec: spec } = service;
@@ -68,7 +70,8 @@ export async function rollBack(
       (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
     );
   const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
-  // New services are removed first, and then those that hold ports are restored, because the remaining ones may need those ports back.
+  // The order frees ports before they are needed: new services are removed first, then the services that publish ports now are restored.
+  // The remaining services come last, because their old specs may need those ports back.
   const rank = ({ ID, Spec }: ApiService): number =>
     !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
   for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
@@ -93,7 +96,10 @@ export async function rollBack(
   return failures;
 }
 
-/** Restores a service's spec, if possible by a swarm rollback, which restores credentials and image pins, and skips gates and windows. */
+/**
+ * Restores a service's spec. If that spec is the service's `PreviousSpec`, it uses the swarm's rollback instead of a plain update.
+ * A rollback also restores registry credentials and image pins, and does not wait for update gates or update windows.
+ */
 async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
   const present = await api.get<ApiService>(`/services/${id}`);
   if (!isSameSpec(spec, present.Spec))

@@ -45,21 +45,28 @@ import { withVolumesFrom } from './volumes-from.ts';
 
 export interface AdaptOptions {
   readonly nodes: readonly ApiNode[];
+  /** True if the daemon is reached through a Unix socket, and so runs on this machine. */
   readonly isLocal: boolean;
   /** Directories that only the client has. */
   readonly clientDirs: readonly string[];
+  /** The swarm's records of local volumes and directories. */
   readonly tracked: readonly LocalVolume[];
   readonly allowUnsafe: boolean;
+  /** Reports whether a directory on this machine has no data. */
   readonly holdsNothing: HoldsNothing;
   readonly warn: (line: string) => void;
 }
 
 export interface Adapted extends Pick<Portable, 'project' | 'volumes'> {
   readonly deployed: DeployedStack;
+  /** The existing networks whose settings differ from the Compose file. */
   readonly drifts: readonly NetworkDrift[];
 }
 
-/** Adapts a project to this swarm. Throws if it cannot be deployed safely. */
+/**
+ * Adapts a Compose project to this swarm: reads the deployed stack, rewrites the project step by step, checks the result, and prints
+ * warnings. It changes nothing in the swarm. Throws if the project cannot be deployed safely; `allowUnsafe` skips some of those refusals.
+ */
 export async function adaptProject(
   api: StackApi,
   { project: read, projectDir }: ReadProject,
@@ -103,6 +110,7 @@ export async function adaptProject(
   });
   // Constraints and labels keep services with their data, and labels stand in for the Compose fields that stack files lack.
   const placed = withFieldsLabelled(withDataPlaced(portable.project, target), target);
+  // The stack's tracked directories on this machine. `withKnownSources` keeps a mount on such a path if both lead to the same directory.
   const known = knownDirectories(tracked, stack, here?.ID);
   // These steps make each service behave as under Compose. They take the deployed service into account, to keep its present settings.
   const completed = mapped(placed.services ?? {}, (service, name) => {

@@ -12,10 +12,11 @@ export interface BuildTarget {
   readonly image: string;
   /** The images of other targets that its Dockerfile uses by their tags. */
   readonly bases: readonly string[];
-  /** With `pull: true`, those images come from their registries, and are listed here instead. */
+  /** With `pull: true`, the build pulls the images of other targets from their registries. They are then listed here, not in `bases`. */
   readonly pulled: readonly string[];
 }
 
+/** Returns the project's distinct builds. Services with the same image, `build` section and platform share one target. */
 export function buildTargets(project: ComposeProject): readonly BuildTarget[] {
   const built = builtServices(project);
   const images = [...new Set(built.map(([, { image }]) => shortImageName(image)))];
@@ -76,8 +77,10 @@ function imagesUsedBy(build: ComposeBuild): readonly string[] {
 }
 
 /**
- * Splits targets into rounds, so that each base is built before the targets that use it, but after those that pull it: without buildx, a
- * pull moves its tag. The targets of a cycle share the last round.
+ * Splits targets into rounds that are built one after the other:
+ * - A base image is built before the targets that have it in `bases`.
+ * - An image is built after the targets that have it in `pulled`. Without buildx, their pull would move the tag away from the new build.
+ * - Targets that depend on each other in a cycle share the last round.
  */
 export function buildRounds(targets: readonly BuildTarget[]): readonly (readonly BuildTarget[])[] {
   const pending = targets.map(({ image }) => shortImageName(image));

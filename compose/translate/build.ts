@@ -57,7 +57,10 @@ async function requireOwnBase(
     );
 }
 
-/** Returns which of the services that share a build has built the deployed image, because Compose labels an image with that name. */
+/**
+ * Chooses which of the services that share a build is passed to Compose. Compose labels an image with the name of the building service, so
+ * another choice would change the image. So it prefers the service that built the deployed image, and otherwise takes the first service.
+ */
 async function builderOf(api: StackApi, { services }: BuildTarget): Promise<string> {
   const [first = ''] = services;
   if (services.length === 1) return first;
@@ -75,6 +78,7 @@ async function builderOf(api: StackApi, { services }: BuildTarget): Promise<stri
 const imageNamed = (client: Client, name: string): Promise<ApiImage | undefined> =>
   client.get<ApiImage>(`/images/${name}/json`).catch(() => undefined);
 
+/** Builds one round of targets in a single Compose run, tags each image after its content, and removes the temporary tags. */
 async function buildTogether(
   api: StackApi,
   input: BuildInput,
@@ -143,7 +147,8 @@ async function runBuild(
   const services = Object.fromEntries(
     builtServices(project).map(([service, { build, image, platform }], i) => {
       const index = builders.indexOf(service);
-      // Compose also builds other services if they are additional contexts. Those builds must not move the services' tags.
+      // A service outside `builders` is still built if another build uses it as an additional context. It gets only a temporary tag, so
+      // that its real tags do not move.
       const [first, ...tags] =
         index < 0
           ? [prefix + (builders.length + i)]

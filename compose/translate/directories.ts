@@ -15,7 +15,10 @@ import { mapped } from './supported-fields.ts';
 import { type ComposeMount, pathOfMount, realPath } from '../read/project-path.ts';
 import type { ComposeService, ComposeServices } from './service.ts';
 
-/* Lists the project directories of pinned services in their label, so that the swarm tracks them and backs them up. */
+/*
+ * A pinned service is constrained to the node that has its project directory. This module lists the directories that such a service mounts
+ * in its label `natswarm.directories`, so that the swarm tracks them and backs them up. An entry is `PATH` or `PATH=BACKUP_METHOD`.
+ */
 
 const isListable = (path: string): boolean =>
   isTrackable(path) && !path.includes(',') && !isSystemPath(realPath(path));
@@ -51,7 +54,7 @@ export function withDirectoriesListed(
     .flatMap(pinnedMountsOf)
     .map(sourceOf)
     .filter((path) => isListable(path) && !excluded.includes(path));
-  // a directory inside another one is a part of that one's backup
+  // Only the outermost mounted directory is listed, because its backup includes the directories inside it.
   const outermost = (path: string): readonly string[] =>
     all
       .filter((dir) => isWithin(path, dir))
@@ -65,7 +68,7 @@ export function withDirectoriesListed(
       .flatMap((source) => (excluded.includes(source) ? `${source}=none` : outermost(source)));
     const entries = [...given.map(entryText), ...new Set(added)];
     if (entries.length === 0) return service;
-    // Added entries beyond the limit are dropped. The user's own entries never are.
+    // Added entries beyond the limit are dropped. The user's own entries are always kept.
     const labels = {
       ...service.deploy?.labels,
       [directoriesLabel]: entries.slice(0, Math.max(given.length, limits.directoriesMax)).join(),

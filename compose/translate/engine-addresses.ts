@@ -26,7 +26,7 @@ const configOf = ({
     Protocol: protocol,
   }) as PortConfig;
 
-/** Identifies a port as its clients see it. One without a fixed number is known by its target. */
+/** Identifies a port as its clients see it. A port without a fixed published number is identified by its target port. */
 const keyOf = ({ PublishMode, PublishedPort, TargetPort, Protocol }: PortConfig): string =>
   `${PublishMode} ${PublishedPort || `:${TargetPort}`}/${Protocol}`;
 
@@ -51,7 +51,8 @@ function defaultAddressOf(
   port: ComposePort,
 ): string | undefined {
   if (mode === 'bridge' || mode === 'default') return DefaultBridge;
-  // Each engine applies its own default to a host-mode port, and other nodes lack the manager's address.
+  // A host-mode port gets the manager's default only if that is a loopback address, because other nodes lack the manager's other addresses.
+  // Without an address, each node's engine applies its own default.
   return port.mode === 'host' && !NewNetworks?.startsWith('127.') ? undefined : NewNetworks;
 }
 

@@ -30,8 +30,10 @@ export interface Build {
 type DeployedService = ApiService & { readonly LocalImages?: readonly { readonly ID: string }[] };
 
 /**
- * Names built images after their content, so that tasks are replaced only if it has changed. A service that names another one's image
- * gets the same build, as in Docker Compose.
+ * Returns the project with each built image named after its content (`contentName`), so that tasks are replaced only if the image has
+ * changed. A service without `build` that uses another service's image gets the same build, as in Docker Compose. Two cases keep a name:
+ * - A service without its own build keeps the plain image name if it already runs this build under that name (`isPinnedTo`).
+ * - A service keeps its deployed content name if the new build has equal content. That image is tagged again, except in a dry run.
  */
 export async function withBuiltImages(
   project: ComposeProject,
@@ -61,7 +63,10 @@ export async function withBuiltImages(
   return { ...project, services: Object.fromEntries(await Promise.all(entries)) };
 }
 
-/** Reports whether a service already runs this build under its plain name, as versions before 0.5 deployed it. A new name restarts it. */
+/**
+ * Reports whether a service already runs this build under the plain image name, as natswarm before 0.5 deployed it. Switching such a
+ * service to the content-based name would restart it needlessly.
+ */
 async function isPinnedTo(
   api: StackApi,
   deployed: DeployedService | undefined,

@@ -40,7 +40,7 @@ export function withFieldsLabelled(project: ComposeProject, target: LabelTarget)
 
 /**
  * Reports whether a service without a restart policy stays stopped after exit code 0, as in Compose, instead of restarting, as in Swarm.
- * A deployed service keeps its behaviour. A new one that sets its replicas or is global is meant to keep running.
+ * A deployed service keeps its behaviour. A new service stays stopped, unless it sets a replica count or is global.
  */
 function runsOnce(
   { restart, scale, deploy = {} }: ComposeService,
@@ -114,7 +114,10 @@ function withPrivileges({
   };
 }
 
-/** Moves differing port addresses into the label `natswarm.publish.bind-ports`. One common address uses `natswarm.publish.bind` instead. */
+/**
+ * If a service's ports have different `host_ip` addresses, moves those addresses into the label `natswarm.publish.bind-ports`.
+ * If all ports have the same address, nothing changes here: a later step puts that address into `natswarm.publish.bind`.
+ */
 function withPortBindings(service: ComposeService): ComposeService {
   const { ports = [] } = service;
   if (new Set(ports.map(({ host_ip: ip }) => ip)).size < 2) return service;

@@ -17,7 +17,7 @@ export interface ServiceMounts {
     /** For a pinned service: the source, relative to the project. */
     readonly 'x-project-path'?: string;
     readonly volume?: { readonly subpath?: string; readonly nocopy?: boolean };
-    /** It is read-only here, and writable in the service that `volumes_from` names. */
+    /** The mount is inherited through `volumes_from`. It is read-only in this service, but writable in the service that it comes from. */
     readonly 'x-written-elsewhere'?: boolean;
     readonly tmpfs?: { readonly size?: string; readonly mode?: number };
   }[];

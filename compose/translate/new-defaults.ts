@@ -14,7 +14,7 @@ import type { ComposeService } from './service.ts';
 import { withDeployLabels } from './stateful.ts';
 
 const startPeriodS = 300;
-/** Matches an interval, as Compose prints it, below the 5 s at which the engine checks during a start period. */
+/** Matches a health check interval below 5 s. During a start period the engine checks only every 5 s, unless `start_interval` is set. */
 const shortInterval = /^(?:[1-4](?:\.\d+)?s|[\d.]+ms)$/;
 
 /** Gives a health check a default start period. Compose lets an unhealthy container finish a slow first start; a swarm replaces it. */
@@ -37,7 +37,10 @@ export function withStartPeriod(
   };
 }
 
-/** Labels a new service so that its name resolves to the task's own address inside it. Under Compose, a container can bind that name. */
+/**
+ * Labels a new service so that, if it has a single replica, that task resolves the service's name to the task's own address.
+ * An application can then listen on its service's name, as it can under Compose.
+ */
 export function withOwnName(
   service: ComposeService,
   deployed: ApiService | undefined,
@@ -79,8 +82,9 @@ export function withTmpfsOptions(
 }
 
 /**
- * Replaces an empty entrypoint with `[""]`, which clears the image's entrypoint; a swarm service treats an empty one as absent. That also
- * drops the image's command, so it is done only if the service has its own.
+ * Replaces an empty entrypoint with `[""]`, which clears the image's entrypoint. A swarm service would treat the empty list as absent.
+ * Clearing the entrypoint also drops the image's command, so it is done only if the service sets a `command`. A deployed service is changed
+ * only if it already overrides the image's entrypoint.
  */
 export function withEntrypointCleared(
   service: ComposeService,

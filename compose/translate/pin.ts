@@ -9,10 +9,10 @@ import type { ComposeService } from './service.ts';
 /*
  * A service that mounts from the project directory is pinned, with a `node.id==` constraint, to the node that has the data:
  *
- * 1. A deployed service keeps its node and its paths there, whichever machine deploys it. A new one that mounts the same
- *    paths joins it.
- * 2. Otherwise it is pinned to the node that deploys it.
- * 3. Only its file moves or drops the pin: with constraints that exclude the node, or by spreading its replicas.
+ * 1. A deployed service keeps its node and its paths on that node, whichever machine deploys it. A new service that mounts the same
+ *    paths as a pinned service is pinned to the same node.
+ * 2. Any other service is pinned to the node on which the deploy runs.
+ * 3. Only the Compose file can move or drop the pin: with constraints that exclude the node, or by spreading the service's replicas.
  */
 
 export interface PinTarget {
@@ -95,7 +95,7 @@ function pinnedToExisting(
   { here, projectDir, warn }: PinTarget,
 ): ComposeService {
   const isHere = node.ID === here?.ID;
-  // another directory on the same node is another checkout, whose own files Compose would mount too
+  // A different directory on this node is another checkout. Compose would mount the current checkout's files, so the mounts stay unchanged.
   if (isHere && realPath(dir) !== realPath(projectDir)) return pinnedTo(node, service, projectDir);
   if (!isHere)
     warn(
@@ -104,7 +104,8 @@ function pinnedToExisting(
   const volumes = (service.volumes ?? []).map((mount) => {
     const path = pathWithin(projectDir, mount);
     if (path === undefined) return mount;
-    // On another node, a deployed mount keeps its source: a link to shared data may be in an earlier checkout than the other mounts.
+    // On another node, a deployed mount keeps its source, which need not be under `dir`. For example, a link to shared data may be in an
+    // earlier checkout than the service's other mounts.
     const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts?.find(
       ({ Source = '', Target }) =>
         !isHere &&
@@ -144,8 +145,8 @@ function locationsOf(request: PinRequest, target: PinTarget): readonly Location[
       .slice(0, 1);
   const pin = pinOf(deployed, constraintsOf(service));
   if (pin !== undefined) return [{ nodeId: pin, dir }];
-  // The service is deployed without a pin. If its constraints exclude this node, they alone place it. Otherwise it would be pinned
-  // here, away from its data, so the nodes on which it last ran are returned.
+  // The service is deployed without a pin. If its constraints exclude this node, it needs no location: the constraints alone place it.
+  // Otherwise rule 2 would pin it to this node, away from its data. To prevent that, the nodes on which it last ran are returned.
   if (!allows(service, target.here)) return [];
   return lastNodesOf(deployed, target).map((nodeId) => ({ nodeId, dir }));
 }
@@ -179,7 +180,10 @@ function projectDirOf(
   return (matches.find(({ isSameTarget }) => isSameTarget) ?? matches[0])?.dir;
 }
 
-/** Returns the project directory, if the mounted `source` is the project's `path`, a directory above it, or one inside it. */
+/**
+ * Infers the project directory from a deployed mount's `source`, if that source is the project path `path`, a parent of it, or a path
+ * inside it. For the path `data/db`, the sources `/app/data/db`, `/app/data` and `/app/data/db/wal` all give `/app`.
+ */
 function dirAbove(path: string, source: string): string | undefined {
   const parts = path.split('/');
   const ancestors = parts.map((_, i) => parts.slice(0, parts.length - i).join('/'));

@@ -28,12 +28,16 @@ import { deployedAs, hostPathsOf, runsOnAnyNode } from './stateful.ts';
 /*
  * A remote swarm lacks the project directory, so a writable directory becomes a volume, and read-only files are sent with the release.
  * A service that got such a volume keeps it when the project is deployed on a server. No flag turns a converted mount into a bind mount.
+ *
+ * Terms: a mount is "converted" when its bind mount is replaced by a volume or by files, which are "sent" as configs or secrets.
+ * A "pinned" service is tied to a node that has its project directory, while a "free" service may run on any node. An "obstacle" is the
+ * reason why a mount cannot be converted. A "project path" is relative to the project directory.
  */
 
 export interface PortableTarget extends PinTarget {
   readonly stack: string;
   readonly isRemote: boolean;
-  /** The nodes have the client's paths, so a mount that is not deployed yet stays a bind mount. */
+  /** Set by `--allow-unsafe`: the nodes are assumed to have the client's paths, so a mount that is not deployed yet stays a bind mount. */
   readonly keepsNewBinds?: boolean;
   /** The names of the swarm's tracked volumes. */
   readonly volumes: ReadonlySet<string>;
@@ -47,7 +51,7 @@ export interface DirectoryVolume {
   readonly subpaths: readonly string[];
   /** A service lists the directory as `./dir=none`. */
   readonly isExcluded?: true;
-  /** The paths in it that reach their services in another way: read-only files, and directories with their own volume. */
+  /** The paths in the directory that reach their services in another way: read-only files, and directories with their own volume. */
   readonly separate?: readonly string[];
 }
 
@@ -105,6 +109,7 @@ interface ProjectMount {
   readonly path: string;
   /** The service is free to run on any node: it is not pinned, and has no deployed bind mount from the project. */
   readonly isFree: boolean;
+  /** What an earlier deploy converted the mount to: a `volume`, sent `files`, or undefined if it was not converted. */
   readonly deployedForm: ReturnType<typeof convertedForm>;
 }
 
@@ -125,11 +130,12 @@ function projectMountsOf(
   const isFree = !isPinned && !mounts.some(({ mount }) => isBound(deployed, mount, projectDir));
   return mounts.map(({ mount, path }) => {
     const form = convertedForm(deployed, mount, stack);
-    // the node of a pinned service has the files
+    // A pinned service's node has the project directory, so files that were sent earlier need not be sent again.
     return { mount, path, isFree, deployedForm: isPinned && form === 'files' ? undefined : form };
   });
 }
 
+/** Reports whether the mount may become a volume: its service is free, or the mount is already deployed as a volume. */
 const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
   isFree || deployedForm === 'volume';
 
@@ -224,7 +230,12 @@ class Conversion {
     return isRemote && (deployedForm !== undefined || (isFree && !keepsNewBinds));
   }
 
-  /** Returns the service's mounts that are converted. A free service that uses a volume is converted entirely, so that it is not pinned. */
+  /**
+   * Returns the service's mounts that are to be converted:
+   * - mounts whose path the nodes lack;
+   * - mounts that may use a volume, and lie in a directory that becomes a volume;
+   * - all other mounts of a free service that uses such a volume, because a remaining bind mount would pin the service.
+   */
   #mountsToConvert(name: string): readonly ProjectMount[] {
     const mounts = this.#mountsOf(name);
     const inVolumes = mounts.filter((one) => mayUseVolume(one) && this.#volumeDirOf(one.path));
@@ -314,8 +325,9 @@ class Conversion {
   }
 
   /**
-   * Reports whether the volume needs `nocopy`. Without it, the engine gives an empty volume the owner and mode of the image's directory.
-   * That suits the image's own user, so it is prevented only for a directory that was prepared for a service's `user`.
+   * Reports whether the volume needs `nocopy` to keep the project directory's owner and mode. Without `nocopy`, the engine gives an empty
+   * volume the owner and mode of the image's directory, which suits the image's own user. So `nocopy` is set only if a service has a
+   * non-root `user` that may write to the project directory.
    */
   #keepsOwner(dir: string): boolean {
     const { projectDir, stack, services } = this.#target;
@@ -332,7 +344,7 @@ class Conversion {
     );
   }
 
-  /** Returns the files to send for a mount, or the reason why they cannot be sent. */
+  /** Returns the files to send for a mount, or the obstacle. It also adds the files to `#sentFileSizes`, to enforce the deploy's limits. */
   #filesOf(mount: ComposeMount, isFile: boolean): FilesToSend {
     const { projectDir } = this.#target;
     if (!mount.read_only && !isFile)

@@ -33,7 +33,7 @@ interface Dependency {
 
 /** The fields of a service that are translated, as `docker compose config` prints them. */
 export interface ComposeService extends ServiceMounts {
-  /** Its name in the Compose file, if services cannot have that name. */
+  /** The service's name in the Compose file, if it was renamed because that name is invalid in a swarm. */
   readonly 'x-original-name'?: string;
   readonly image?: string;
   readonly entrypoint?: readonly string[] | null;
@@ -179,6 +179,7 @@ const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
   !/^(?:always|unless-stopped)/.test(services[name]?.restart ?? '') &&
   Object.values(services).some(({ depends_on: needed }) => needed?.[name]?.condition === completed);
 
+/** Reports whether a service is deployed as a job: another service waits for it to complete, or its `deploy.mode` is a job mode. */
 export const isComposeJob = (name: string, services: ComposeServices): boolean =>
   isAwaitedJob(name, services) || services[name]?.deploy?.mode?.endsWith('-job') === true;
 
@@ -201,7 +202,7 @@ function jobBefore(name: string, services: ComposeServices, note: Note): string 
   return last;
 }
 
-/** Returns the `deploy` fields that are derived from Compose's own, such as `scale`, `restart` and `mem_limit`. */
+/** Returns the `deploy` fields that are derived from service-level Compose fields, such as `scale`, `restart` and `mem_limit`. */
 function deployOf(
   { deploy = {}, restart, scale, ...service }: ComposeService,
   job: boolean,
@@ -226,7 +227,10 @@ function deployOf(
   };
 }
 
-/** Converts `restart` to a restart policy, as the docker CLI does despite warning that it ignores it. Returns undefined if invalid. */
+/**
+ * Converts `restart` to a restart policy, or returns undefined for an invalid value. The docker CLI converts it in the same way, although
+ * it warns that the field is ignored.
+ */
 function restartPolicyOf(restart = ''): Fields | undefined {
   const [policy, retries] = restart.split(':');
   if (policy === 'no') return { condition: 'none' };
@@ -257,13 +261,22 @@ function amounts(
   });
 }
 
-/** Reports whether another field, such as `links`, implies the dependency on `other`. Compose adds such dependencies with `restart`. */
+/**
+ * Reports whether a field such as `links` implies the dependency on `other`. Compose adds such a dependency to `depends_on` itself, with
+ * `restart: true`, so the user must not be warned about that setting.
+ */
 const isImplied = (service: ComposeService = {}, other: string): boolean =>
   [...(service.links ?? []), ...(service.volumes_from ?? [])].some(
     (reference) => reference.split(':')[0] === other,
   ) || [service.network_mode, service.ipc, service.pid].includes(`service:${other}`);
 
-/** Returns the comma-separated services that must run before this one starts, or undefined if there are none. */
+/**
+ * Translates `depends_on` to the value of the label `natswarm.start-after`: the comma-separated services to wait for, or undefined if
+ * there are none. A dependency is left out in these cases:
+ * - It is optional and undefined. A required dependency that is undefined throws.
+ * - It only has to be started, and its health check calls this service, so that the two would wait for each other.
+ * - It may exit: it is a job whose completion is not the condition, or a service that is never restarted.
+ */
 export function startsAfter(
   name: string,
   services: ComposeServices,

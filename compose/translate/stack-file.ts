@@ -145,7 +145,10 @@ function namesOfNoted(all: readonly Noted[]): string {
     .join('; ');
 }
 
-/** Removes the default `PROJECT_KEY` names that Compose adds, so that the docker CLI derives them from the stack. External ones stay. */
+/**
+ * Removes the default names, `PROJECT_KEY`, that Compose gives networks, volumes, secrets and configs. The docker CLI then derives the
+ * names from the stack's name. External objects keep their names.
+ */
 export function withoutDefaultNames(project: ComposeProject): ComposeProject {
   const withoutDefaultName = <T extends Named | null>(all: Readonly<Record<string, T>> = {}) =>
     mapped(all, (one, key) => {

@@ -35,6 +35,7 @@ export const withDeployLabels = (service: ComposeService, labels: Fields): Compo
   },
 });
 
+/** Returns the deployed swarm service for a Compose service's name, if there is one. */
 export const deployedAs = (
   { services, stack }: Pick<DeployTarget, 'services' | 'stack'>,
   name: string,
@@ -51,7 +52,8 @@ export function withDataPlaced(project: ComposeProject, target: DeployTarget): C
   const services = mapped(project.services ?? {}, (service, name) => {
     const hasVolume = service.volumes?.some(({ type, source }) => type === 'volume' && source);
     // As under Compose, tasks stay on the node that has their volumes (`pinned`), and anonymous volumes outlive a task (`keep`).
-    // Peers are placed together. The policy `any` lets a task run on any node, without its data.
+    // Peers, the services that share its volumes or network namespace, are placed on the same node (see `peersIn`).
+    // The policy `any` lets a task run on any node, without its data.
     const labelled = withDeployLabels(service, {
       [volumeLabels.policy]: hasVolume && !target.hasDefaultPolicy ? 'pinned' : undefined,
       [volumeLabels.peers]: peersIn(project, name).join() || undefined,
@@ -109,8 +111,8 @@ function peersIn(
 }
 
 /**
- * Turns bind mounts of small read-only project files into configs. A file that is not world-readable stays a bind mount, because the
- * API shows the content of configs. So does a file that the deployed service already bind-mounts.
+ * Turns bind mounts of small read-only project files into configs, and adds their definitions to `contents`. A file stays a bind mount if
+ * the deployed service already bind-mounts it, or if it is not world-readable, because the API shows the content of configs.
  */
 function withConfigs(
   service: ComposeService,

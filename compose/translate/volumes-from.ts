@@ -29,7 +29,10 @@ function sourceIn(entry: string, services: ComposeServices): Source | undefined 
   return name === undefined ? undefined : { name, isReadOnly: mode.split(',').includes('ro') };
 }
 
-/** Returns the services whose volumes a service mounts, directly or indirectly. As in Docker, a later one overrides an earlier one. */
+/**
+ * Returns the services whose volumes a service mounts through `volumes_from`, directly or indirectly. As in Docker, a later source
+ * overrides an earlier source. Throws for a cycle or an undefined service. `path` is the chain of services that the recursion has visited.
+ */
 export function sourcesOf(
   name: string,
   services: ComposeServices,
@@ -58,7 +61,7 @@ const discardsAnonymous = ({ deploy: { labels = {} } = {} }: ComposeService = {}
     ? labels[volumeLabels.policy] === 'any'
     : labels[volumeLabels.anonymous] !== 'keep';
 
-/** Returns a service's own mounts, and the named volumes and bind mounts that it inherits. Its own win at the same path. */
+/** Returns a service's own mounts, and the named volumes and bind mounts that it inherits. At the same target, its own mount wins. */
 function mountsOf(name: string, services: ComposeServices): NonNullable<ComposeService['volumes']> {
   const { volumes: own = [], tmpfs = [] } = services[name] ?? {};
   // oxlint-disable-next-line regex/linear-time -- the CLI reads a path from its own user's Compose file
@@ -79,7 +82,10 @@ function mountsOf(name: string, services: ComposeServices): NonNullable<ComposeS
   ];
 }
 
-/** Applies `volumes_from` to all services: copies the mounts, and labels both the services that use and those that share volumes. */
+/**
+ * Applies `volumes_from` to all services. Each service gets copies of its sources' mounts, and the label `volumesFrom`, which lists the
+ * sources whose anonymous volumes it shares. Those sources get the label `sharesVolumes`.
+ */
 export function withVolumesFrom(project: ComposeProject, sharing: Sharing): ComposeProject {
   const { services = {} } = project;
   const { stack, warn } = sharing;
