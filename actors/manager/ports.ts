@@ -57,6 +57,7 @@ export interface VolumeControllers {
  */
 export type ProbeHost = (addr: string) => Promise<'daemon' | 'host' | 'nothing'>;
 
+/** Everything that a manager needs from its node, for one generation of the state log. */
 export interface ManagerOptions extends Runtime {
   readonly nodeId: string;
   /** The number of the state log's stream. A new generation begins when the topology changes, or after `--force-new-cluster`. */
@@ -116,7 +117,7 @@ export type ManagerEvent =
   | { readonly type: 'begun' }
   /** The generation has ended, and `view` shows the next one: nothing is written any longer. Sent once. */
   | { readonly type: 'closed' }
-  /** The log's servers are lost, and no other manager has become a voter yet: this one must continue alone. Sent once. */
+  /** The log's servers are lost, and no other manager has become a voter yet, so this manager must continue alone. Sent once. */
   | { readonly type: 'stranded' };
 
 /** Obtains certificates for the HTTPS proxy's sites. Failures are returned as results, not thrown. */
@@ -133,7 +134,7 @@ export interface SiteCertificates {
 export interface RecoveryStore {
   /** Returns the tags of the complete image snapshots. Creates their repository if necessary. */
   savedImageTags(access: RecoveryAccess, scope: AbortSignal): Promise<ReadonlySet<string>>;
-  /** Stores the state, reads it back, and applies the retention. `neededTags` are those of the snapshots that remain. */
+  /** Stores the state, reads it back, and applies the retention. `neededTags` are the image tags that the remaining snapshots need. */
   saveState(
     access: RecoveryAccess,
     state: {

@@ -89,7 +89,7 @@ export class UseWatch implements RealUse {
       : [];
   }
 
-  /** Stores a node's measured utilization, with the one that its tasks are expected to cause. Smoothing starts from an assumed value. */
+  /** Stores a node's measured utilization, and the utilization expected from its tasks. Smoothing starts from `initialUtilization`. */
   #receiveLoad(nodeId: string, used: number): void {
     const { clock, replica } = this.#ports;
     const node = replica.store.node(nodeId);

@@ -15,7 +15,7 @@ export interface LeadershipSteps {
   readonly catchUp: (scope: AbortSignal) => Promise<void>;
   /** Keeps the replica at the end of the log until the returned function is called. */
   readonly follow: () => () => void;
-  /** Resolves when this manager has this record. */
+  /** Resolves when this manager's replica has the record `index`. Rejects after a short timeout. */
   readonly reach: (index: number) => Promise<void>;
   /** Polls the other managers, and resolves with whether a majority receives no leader's heartbeats. */
   readonly preVote: (scope: AbortSignal) => Promise<boolean>;
@@ -44,14 +44,14 @@ interface Context {
 
 /** The longest random pause before an attempt to lead after a leader has stepped down, ms. */
 const hurryMsMax = 30;
-/** How long a leader's successor may take until the others try to lead, ms. */
+/** How long a leader's named successor has to claim leadership before the other managers try to lead, ms. */
 const successionMs = 400;
 /** The pause between two attempts to lead, ms: `least` plus a random part of `spread`. */
 const retryMs = { least: 200, spread: 400 } as const;
-/** After this many consecutive failures, a warning is logged. Earlier ones are normal: another manager won, or the log is starting. */
+/** From this many consecutive failures on, a warning is logged. Fewer failures are normal: another manager won, or the log is starting. */
 const failuresBeforeWarning = 3;
 
-/** Returns the rest of the election timeout. If it ran out before this manager followed the log, it starts again. */
+/** Returns the rest of the election timeout. If the timeout ran out before this manager began to follow the log, it starts again. */
 const silenceLeft = (silentMs: number): number =>
   silentMs < termMs.silence ? termMs.silence - silentMs : termMs.silence;
 
@@ -173,6 +173,7 @@ export const leadershipMachine = setup({
   },
 });
 
+/** Returns `leadershipMachine` bound to one manager's steps. */
 export const leadershipLogic = (steps: LeadershipSteps): typeof leadershipMachine =>
   leadershipMachine.provide({
     actors: {
@@ -199,7 +200,7 @@ export const leadershipLogic = (steps: LeadershipSteps): typeof leadershipMachin
     },
   });
 
-/** Notifies the machine of a leader's heartbeat. A follower that listens needs no event: it checks `silenceMs` after the silence. */
+/** Notifies the machine of a leader's heartbeat. The state `listening` needs no event, because it checks `silenceMs` at its timeout. */
 export function noteLeader(actor: ActorRefFrom<typeof leadershipMachine>): void {
   if (!actor.getSnapshot().matches({ following: 'listening' })) actor.send({ type: 'heartbeat' });
 }

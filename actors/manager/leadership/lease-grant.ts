@@ -6,9 +6,9 @@ const never = Number.NEGATIVE_INFINITY;
 const electionMsMax = 12_000;
 
 /**
- * Tracks which leader's heartbeats arrive, and whether this manager supports ("grants") its lease. It supports only the leader of the
- * newest term ("epoch"), and only once `grantGap` has passed since its last grant to an earlier one, so that two leases never overlap.
- * It remembers nothing across a restart, so it also waits for `grantGap` after one.
+ * Tracks which leader's heartbeats arrive, and whether this manager supports ("grants") that leader's lease. A manager supports only the
+ * leader of the newest term ("epoch"). So that two leases never overlap, it waits for `grantGap` after its last grant to an earlier
+ * leader; `grantGap` is a little longer than a lease. A restart forgets all grants, so a manager also waits for `grantGap` after it.
  */
 export class LeaseGrant {
   readonly #generation: number;
@@ -38,7 +38,7 @@ export class LeaseGrant {
     return this.#epoch;
   }
 
-  /** Returns the time from which this manager may hold a lease itself, because its last grant to another one has expired. */
+  /** Returns the time from which this manager may hold a lease itself, because its last grant to another leader has expired. */
   get ownFrom(): number {
     return this.#grantedAt + termMs.grantGap;
   }
@@ -59,12 +59,12 @@ export class LeaseGrant {
   }
 
   /**
-   * Records that a leader has stepped down, so that no manager needs to wait for its lease to expire. Returns whether it was the newest
-   * leader. If the next leader was faster than this message, its lease counts from this moment.
+   * Records that a leader has stepped down, so that no manager needs to wait for that leader's lease to expire. Returns whether the sender
+   * was the newest leader. If the next leader's heartbeats have arrived before this message, the next leader gets grants from now on.
    */
   release(abdication: Abdication, logEpoch: number): boolean {
     const { generation, epoch, nodeId } = abdication;
-    // The last grant ends only if it went to this very leader. If it went to an earlier one, that lease may still be running.
+    // The last grant ends only if it went to the abdicating leader. If it went to an earlier leader, that lease may still be running.
     if (
       generation === this.#generation &&
       epoch === this.#grantedEpoch &&

@@ -11,7 +11,7 @@ export interface LeaseMachinePorts {
   readonly nodeId: string;
   readonly epoch: number;
   readonly managers: () => readonly string[];
-  /** Returns the nodes that get heartbeats: the managers, and those that are about to become one. */
+  /** Returns the nodes that get heartbeats: the managers, and the nodes that are about to become managers. */
   readonly listeners: () => readonly string[];
   /** Returns the index of the log's last record. */
   readonly index: () => number;
@@ -33,7 +33,10 @@ export type LeaseEvent =
   | { readonly type: 'surpassed' };
 interface Context {
   readonly scope: AbortSignal;
-  /** When the newest heartbeat was sent that a manager has acknowledged. Written without a transition, as most heartbeats need none. */
+  /**
+   * For each manager, when the newest heartbeat that it has acknowledged was sent. The map is written without a transition of the machine,
+   * because most heartbeats change nothing else.
+   */
   readonly sentAt: Map<string, number>;
   /** The last record on each other manager's disk. Also written without a transition. */
   readonly kept: Map<string, number>;
@@ -101,7 +104,7 @@ const heartbeats = (ports: LeaseMachinePorts) =>
 
 /**
  * The leader's lease: while a majority of the managers acknowledges its heartbeats, the leader may serve the cluster. Without the
- * lease it serves no requests but keeps leading, because there may be no other leader; after `stepDown` it gives up.
+ * lease, the leader serves no requests but keeps leading, because there may be no other leader. It gives up after `stepDown` without it.
  */
 export const leaseMachine = setup({
   types: { context: {} as Context, events: {} as LeaseEvent, input: {} as AbortSignal },
@@ -134,6 +137,7 @@ export const leaseMachine = setup({
   },
 });
 
+/** Returns `leaseMachine` bound to one term's ports. */
 export const leaseLogic = (ports: LeaseMachinePorts): typeof leaseMachine =>
   leaseMachine.provide({
     actors: { heartbeats: heartbeats(ports) },

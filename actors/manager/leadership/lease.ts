@@ -43,7 +43,7 @@ export class Lease {
   readonly #undelivered = new Map<string, number>();
   /** The managers that have stopped responding, and for which `silent` was emitted. */
   readonly #silent = new Set<string>();
-  /** Whether each manager has acknowledged the last heartbeat. Those that have not responded to it are absent. */
+  /** Whether each manager's last reply supported the lease. A manager that did not reply to the last heartbeat has no entry. */
   readonly #support = new Map<string, boolean>();
   readonly #responded = new ChangeSignal();
   #isOver = false;
@@ -67,7 +67,7 @@ export class Lease {
         emit({ type: 'over' });
       },
     };
-    // Never restarted: what it knew of the other managers is lost, and with it the right to lead.
+    // The actor is never restarted. A crash loses the other managers' acknowledgements, and with them the right to lead.
     this.#child = new ActorChild(
       { id: 'lease', logic: leaseLogic(this.#machinePorts), input: (scope) => scope },
       { clock, report, address: 'manager/leader', registry },
@@ -101,8 +101,8 @@ export class Lease {
   }
 
   /**
-   * Waits until the other managers could support a new leader at once. One that has just started supports no lease for `grantGap`, so a
-   * handover during that time would leave the swarm without a serving leader. The wait is limited to about that time. Never rejects.
+   * Waits until the other managers could support a new leader at once. A manager that has just started supports no lease for `grantGap`, so
+   * a handover during that time would leave the swarm without a serving leader. The wait is limited to about `grantGap`. Never rejects.
    */
   async untilReplaceable(): Promise<void> {
     const { clock, managers } = this.#ports;
@@ -122,7 +122,7 @@ export class Lease {
     ]);
   }
 
-  /** Returns the first record that the log must retain. Every other manager has the earlier ones on its own disk. */
+  /** Returns the first record that the log must retain. Every other manager has all earlier records on its own disk. */
   neededFrom(): number {
     return persistedByAll(this.#ports.managers(), this.#ports.nodeId, this.#responses.kept);
   }
@@ -131,6 +131,7 @@ export class Lease {
     return this.#child.actor.getSnapshot().context;
   }
 
+  /** Sends one heartbeat to a manager, and records whether that manager is supporting, absent or silent. Returns the reply, if any. */
   async #heartbeat(manager: string): Promise<HeartbeatReply | undefined> {
     const { bus, nodeId, term, replica, managers, emit } = this.#ports;
     const kept = { ...Object.fromEntries(this.#responses.kept), [nodeId]: replica.persistedIndex };
@@ -146,8 +147,10 @@ export class Lease {
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
     this.#responded.notify();
-    // Reset the count of undelivered heartbeats when the manager acknowledges one. A joining manager is not counted, because it misses
-    // heartbeats until it has the state. For one that has never acknowledged any, every reply shows that it is present.
+    // The count of undelivered heartbeats is reset in three cases:
+    // - The manager is joining. It misses heartbeats until it has the state.
+    // - The manager has acknowledged this heartbeat.
+    // - The manager has never acknowledged a heartbeat, but has replied, which shows that it is present.
     const isJoining = !managers().includes(manager);
     if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
       this.#undelivered.delete(manager);

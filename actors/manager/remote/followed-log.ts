@@ -25,9 +25,11 @@ const tails = [16_384, 65_536, 262_144, limits.logTailLinesMax, 'all'].map(Strin
 
 /**
  * Follows a container's log (`docker service logs --follow`) without the gaps that the engine leaves when the log files rotate ahead of a
- * slow reader. The only trace of a gap is a pause between two lines' timestamps. Where `Backlog` suspects one, the log is reopened at the
- * last line. The earlier read stays open until then, because it may still have lines of deleted files. If lines are lost, the client gets
- * a "notice", `{ deletedAfter }`.
+ * slow reader. The only trace of a gap is a pause between two lines' timestamps. Where `Backlog` suspects a gap, the log is reopened at
+ * the last line that was read. The earlier read stays open meanwhile, because it may still have lines of deleted files.
+ * - A "deleted span" is a run of lines that the current read still delivers although rotation has deleted their files. The span lasts
+ * `until` the time of the oldest line that was still stored when the span began.
+ * - A "notice", `{ deletedAfter }`, tells the client that lines are lost. It has `isGuess` if the loss is only likely.
  */
 export class FollowedLog {
   readonly #open: (options: LogQuery) => LogRead;
@@ -97,7 +99,15 @@ export class FollowedLog {
     return { lines, rest: [] };
   }
 
-  /** Returns the lines with which the log continues: those of a new read, or else `rest`. Yields a notice if lines before them are gone. */
+  /**
+   * Checks a suspected gap before `rest`, the current read's next lines, and returns the lines with which the log continues. Inside a
+   * deleted span, the pause is only remembered. Otherwise the log is reopened, and the first line of the new read decides:
+   * - If it is earlier than `rest`, the current read has skipped lines. The log continues with the new read.
+   * - If it has the same time, the new read has nothing more. The log continues with `rest`.
+   * - If it is later, the file of `rest` is deleted. The log continues with `rest`, and a deleted span begins.
+   * - If the log cannot be reopened, it continues with `rest`. The lines that exist by now are treated as a deleted span.
+   * Before returning, this yields a notice if lines are certainly or probably lost.
+   */
   async *#resolveGap(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
     const { lastTime } = this.#backlog;
     const nextLineTime = firstTimeOf(rest);
@@ -116,11 +126,12 @@ export class FollowedLog {
     const reopenedTime = reopened ? firstTimeOf(reopened.lines) : nextLineTime;
     // The reopened log begins after the next line, so that line's file is deleted, and only the current read still has it.
     const isDeleted = reopenedTime > nextLineTime;
-    // The oldest line that was stored when the span began is before both reads, so it is certainly lost.
+    // The line at `span.until` existed, but both reads are already past its time, so that line is certainly lost.
     const isPassedOver = span !== undefined && span.until < Math.min(reopenedTime, nextLineTime);
     // Whether the pause before the reopened log's first line is long enough for the task to have filled a whole log file.
     const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(reopenedTime);
-    // A read that arrives at the oldest stored line may have skipped to it, but the rotation itself causes a pause too.
+    // The pause that is probably a gap, if any. A pause before the oldest stored line alone proves little: the read may have skipped
+    // to that line, but a rotation also causes a pause.
     const guess = fitsFile ? pause : span?.likelyGap(isDeleted);
     if (isPassedOver || (fitsFile && reopenedTime < nextLineTime)) yield { deletedAfter: lastTime };
     else if (guess && !this.#hasWarned) yield { deletedAfter: guess.after, isGuess: true };

@@ -30,7 +30,7 @@ export interface ImagesOfNode extends ImageList {
 }
 export interface PushOfNode extends PushState {
   readonly nodeId: string;
-  /** The build that is pushed. Callers send it back, so that the push continues with the same one. */
+  /** The build that is pushed. Callers pass it to the next `pushImage` call, so that the push continues with the same build. */
   readonly pin?: PinnedImage;
   /** Whether the failure may be temporary, because a node did not respond. */
   readonly isTemporary?: boolean;
@@ -67,8 +67,8 @@ const listsOf = (
   });
 
 /**
- * Removes the unused images that natswarm has pulled or fetched on these nodes. Resolves with what was removed, or with what would be
- * in a dry run. Never rejects.
+ * Removes the unused images that natswarm has pulled or fetched on these nodes. Resolves with the removed images. A dry run resolves with
+ * the images that would be removed. Never rejects.
  */
 export async function pruneImages(
   bus: Requests,
@@ -101,8 +101,11 @@ export async function pruneImages(
 }
 
 /**
- * Has these nodes fetch an image from those that have it, and returns their progress. Callers repeat the call until no node is
- * fetching. Throws a `Fault` if no node has the image.
+ * Has these nodes fetch an image from the nodes that have it, and returns their progress. Callers repeat the call until no node is
+ * fetching. Throws a `Fault` in these cases:
+ * - No build is chosen yet, and a node did not respond to the search. That node may have a newer build.
+ * - A build is chosen, but no responding node has all of it.
+ * - No node has the image.
  */
 export async function pushImage(
   bus: Requests,

@@ -25,12 +25,12 @@ interface RemoteLeader {
   readonly epoch: number;
 }
 
-/** How long a request waits for a leader, ms, until it gets Swarm's no-leader text. */
+/** How long a request waits for a leader before it fails with Swarm's "no leader" error, ms. */
 export const leaderWaitMs = 5_000;
 /** Time limits for a remote leader, ms: for a command, and for the index of its state. */
 const commandTimeoutMs = 10_000;
 const indexTimeoutMs = 1_000;
-/** Time limit for a command on this manager, ms: as long as Swarm's. A full disk may take the record much later. */
+/** Time limit for a command on this manager, ms; the same as in Swarm. With a full disk, the record may still be written much later. */
 const localCommandTimeoutMs = 20_000;
 /** How long this manager's copy may take to catch up with the leader, ms. */
 const catchUpMs = 5_000;
@@ -76,7 +76,7 @@ export class LeaderRouter<Leader extends Serving> {
   async command(name: string, body: unknown): Promise<Committed<unknown>> {
     const { replica, clock } = this.#ports;
     const done = await this.#retry(() => this.#tryCommand(name, body));
-    // The command is done even if this copy does not catch up in time: a read waits for that again.
+    // The command has succeeded even if the local replica does not catch up in time. A later read waits for the replica again.
     await replica.reached(done.index, clock, catchUpMs);
     return done;
   }
@@ -90,7 +90,7 @@ export class LeaderRouter<Leader extends Serving> {
     });
   }
 
-  /** Resolves when this manager's copy has everything that was acknowledged before. Rejects with a Fault. */
+  /** Resolves when this manager's replica has every write that was acknowledged before the call. Rejects with a Fault. */
   async settle(): Promise<void> {
     const { replica, clock, localLeader } = this.#ports;
     if (localLeader() !== undefined) return;

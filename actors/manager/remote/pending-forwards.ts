@@ -30,8 +30,8 @@ interface PendingForward {
 
 /**
  * Tracks the commands that this follower has forwarded to the leader. If a reply is lost, the outcome is read from the local copy of
- * the log. A command is addressed to one epoch's leader, and its record names it. So once a record of a newer epoch arrives, a command
- * without a record was not applied.
+ * the log. A command is addressed to the leader of one epoch (term), and the command's record contains the command's ID. So once a record
+ * of a newer epoch arrives, a command without a record was certainly not applied.
  *
  * While that leader still leads, a result counts only when the leader's own state has the record too. Otherwise the leader's clients
  * could see an older state than was acknowledged here.
@@ -47,7 +47,8 @@ export class PendingForwards {
   }
 
   /**
-   * Sends a command and waits for its outcome. Rejects with `noResponse` if that is still unknown after `limitMs`, and as `send` does.
+   * Sends a command and waits for its outcome. Rejects with `noResponse` if the outcome is still unknown after `limitMs`. Also rejects with
+   * the error of `send`, unless that error only means that the leader was deposed.
    * @param send sends the command to the leader
    */
   run(
@@ -66,7 +67,7 @@ export class PendingForwards {
           else if (outcome !== 'unknown') resolve(outcome);
         },
         (error: unknown) => {
-          // A deposed leader knows no more than this manager.
+          // A deposed leader does not know the outcome either, so the wait continues until the log reveals the outcome.
           if (!isLostLeadership(error)) reject(error);
         },
       );

@@ -21,7 +21,10 @@ const reconnectMs = 10_000;
 /** How long a request is retried, ms. An outage may begin just before the node would have replied. */
 const retryForMs = holdMs + outageMs + reconnectMs;
 const retryMs = 200;
-/** Interval at which an idle client renews its lease on the node, ms. The lease of 30 s must outlast an outage and two intervals. */
+/**
+ * Interval at which the tunnel's lease on the node is renewed, ms. The node closes a tunnel after 30 s without a request, which must
+ * outlast an outage plus two of these intervals.
+ */
 const keepEveryMs = 4_000;
 
 /** Connects to a node's engine or to a port of its tasks. Rejects with a `Fault`, `Unavailable` without a reply. */
@@ -88,7 +91,7 @@ class Tunnel implements ByteStream {
   async #send(data: Uint8Array, end: boolean): Promise<void> {
     this.#seqWritten += 1;
     const seq = this.#seqWritten;
-    // The other end may leave its input unread for any time. The other direction notices when the node is lost.
+    // A write is retried without limit, because the receiver may leave its input unread for any time. `#receive` detects a lost node.
     const retryLimitMs = Number.POSITIVE_INFINITY;
     await this.#request(
       { ask: 'write', stream: this.#stream, seq, data, end },
@@ -120,7 +123,7 @@ class Tunnel implements ByteStream {
     const { clock } = this.#ports;
     const { signal } = this.#scope;
     for (;;) {
-      // The last attempt begins at the deadline, because every earlier one may have been lost in the outage.
+      // The last attempt begins at the deadline, because every earlier attempt may have been lost in the outage.
       const leftMs = giveUpAt - clock.now();
       const isLast = leftMs <= 0;
       const attemptMs = isLast ? timeoutMs : Math.min(timeoutMs, Math.ceil(leftMs));

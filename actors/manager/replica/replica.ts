@@ -17,7 +17,7 @@ import { decodeCheckpoint, encodeCheckpoint } from './checkpoint.ts';
 import { JournalWriter } from './journal-writer.ts';
 import { type LeftOut, sanitizedChange, sanitizedObjects } from './sanitize.ts';
 
-/** The log lacks records that this copy of the state has applied, or has different ones. An operator must decide which is valid. */
+/** The log lacks records that this replica has applied, or has different records. An operator must decide which of the two is valid. */
 export class LogContradiction extends Error {
   override readonly name = 'LogContradiction';
 }
@@ -116,7 +116,7 @@ export class Replica {
     this.commit(record, decodeEntry(record.data));
   }
 
-  /** Applies a record that is already decoded, as its writer has it. The journal gets it before the watchers, because one may throw. */
+  /** Applies a record that is already decoded, as on the leader. The journal is written before the watchers run, as a watcher may throw. */
   commit(record: LogRecord, entry: LogEntry): void {
     const applied = this.#apply(record, entry);
     this.#journal.append(record);
@@ -129,8 +129,8 @@ export class Replica {
   }
 
   /**
-   * Applies records that were read from the log. One that contradicts this copy is first confirmed with the stream's leader. Returns
-   * false if there is no confirmation, or if `isOver`. Rejects with `LogContradiction` if the confirmed record contradicts it too.
+   * Applies records that were read from the log. A record that contradicts this replica is read again from the stream's leader. Returns
+   * false if that leader does not respond, or if `isOver`. Rejects with `LogContradiction` if that leader's record is a contradiction too.
    */
   async acceptFrom(
     stateLog: StateLog,
@@ -162,7 +162,7 @@ export class Replica {
     while (this.#store.index < last) {
       const records = await stateLog.read(this.#store.index + 1, limits.logReadRecordsMax);
       scope?.throwIfAborted();
-      // An empty read proves nothing: this server's copy of the log may be behind the one that reported the end.
+      // An empty read proves no contradiction, because this server's copy of the log may lag behind the server that reported `last`.
       if (records.length === 0 && this.#store.index < last)
         throw new Error(`the log does not answer with record ${this.#store.index + 1} of ${last}`);
       const taken = await this.acceptFrom(stateLog, records, () => scope?.aborted === true);
@@ -193,9 +193,9 @@ export class Replica {
   }
 
   /**
-   * Writes a checkpoint when enough records follow the last one or the journal lacks some, then purges the log's records before it and
-   * before `needed`.
-   * @param needed where the log must continue from for other managers; called when the checkpoint is on the disk
+   * Writes a checkpoint if enough records follow the last checkpoint, or if the journal lacks records. Then purges the log's old records.
+   * The log keeps the records from the checkpoint or from `needed` on, whichever is earlier, and a tail of records before that.
+   * @param needed returns the first record that other managers still need; called when the checkpoint is on the disk
    */
   async compact(stateLog: StateLog, needed: () => number): Promise<void> {
     if (this.#compacting || !(this.#weight.isDue || this.#journal.isBehind)) return;

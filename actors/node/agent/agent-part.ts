@@ -180,7 +180,7 @@ function storageHandlerOf(
   return new StorageHandler({ storage, predecessors, clock, terms: files.terms, scope });
 }
 
-/** Runs the node's agent until `scope` ends. Rejects when it gives up. */
+/** Runs the node's agent until `scope` ends. Rejects if the agent exceeds its restart limit, and with `ClonedNode` on a clone. */
 export async function runAgent(options: AgentPartOptions, scope: AbortSignal): Promise<void> {
   const { ports, identity, emit, onAgent, runtime, report } = options;
   const { files, settings } = ports;
@@ -320,13 +320,14 @@ export function applyNotice(
     bus.setServers(serversOf(ports, identity()));
   }
   files.writeRoots(notice.roots);
-  // Renew after a promotion or demotion, and when the leader asks for it and the certificate is not from the issuer that it names.
+  // The certificate is renewed after a promotion or demotion. It is also renewed on the leader's request, unless the issuer that the
+  // leader names has already signed the certificate.
   const hasOtherRole = notice.role !== files.certifiedRole();
   if (hasOtherRole || (notice.renew && !isIssuerOf(notice.issuer, files.tls())))
     runtime.registry.send(renewalAddress, { type: 'renew' });
 }
 
-/** Returns the servers for the agent: a manager's own once it has joined the state log, and otherwise those of all known managers. */
+/** Returns the NATS servers for the agent. A manager that has joined the state log uses only its own server. Other nodes use all. */
 function serversOf(
   { files, ownServer }: Pick<AgentPorts, 'files' | 'ownServer'>,
   identity: NodeIdentity,
@@ -338,7 +339,10 @@ function serversOf(
 const isIssuerOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean =>
   issuer?.subject === held.issuerSubject && issuer.publicKey === held.issuerPublicKey;
 
-/** Returns the engine's description, extended by what only the node knows, such as its address and its certificate. */
+/**
+ * Returns the engine's description, extended by what only the node knows, such as its address and its certificate. Also emits the status
+ * of the engine and of the networks.
+ */
 async function describe(
   { ports: { executor, files, netplane }, identity, emit }: AgentPartOptions,
   volumes: NodeVolumes | undefined,

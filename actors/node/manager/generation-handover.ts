@@ -40,14 +40,15 @@ export async function untilCopied(
 
 /**
  * Times for checking that this manager's nats-server is in the JetStream cluster, ms: the interval while that is in doubt (`check`), the
- * interval while it is a member, and how long it must have been missing (`whole`). A JetStream leader that has lost the other servers may
- * wrongly report it as missing, but gives up within half of that time.
+ * interval while the server is a member (`checkAsMember`), and how long the server must have been missing (`whole`). A JetStream leader
+ * that has lost the other servers may wrongly report this server as missing, but such a leader steps down within half of `whole`.
  */
 const forgottenMs = { check: 5_000, checkAsMember: 15_000, whole: 20_000 } as const;
 
 /**
- * Resolves when the log's servers have continued without this manager's server for long, although it runs and receives their
- * messages: they removed it while it was away. It gets no message about that, and is not admitted under its name for minutes.
+ * Resolves when this manager's server is running and connected, but has been missing from the JetStream cluster for `forgottenMs.whole`.
+ * That means that the other servers removed this server while it was down. A removed server is not notified, and cannot rejoin under the
+ * same name for minutes.
  * Rejects when the scope ends.
  */
 export async function untilForgotten(
@@ -70,8 +71,8 @@ export async function untilForgotten(
 const joinersMs = { every: 250, lost: 1_500 } as const;
 
 /**
- * Watches the servers of joining managers. Resolves with true when none has accepted a connection for a while, which even a slow server
- * does. Resolves with false when `isOver`, or when the scope ends.
+ * Watches the servers of joining managers. Resolves with true when no such server has accepted a TCP connection for `joinersMs.lost`. Even
+ * a slow server accepts connections. Resolves with false when `isOver`, or when the scope ends.
  */
 export async function areJoinersLost(
   { isListening }: Pick<LogGroup, 'isListening'>,
@@ -115,8 +116,10 @@ export interface GenerationHandoverOptions {
  * Moves a manager from one generation of the state log to the next. A generation is one JetStream stream; a new one begins when the log
  * changes between standalone and clustered. The "founder" creates it from its own state, and the other managers join it.
  *
- * At each moment, the disk has all that is needed to continue. A generation's journal is durable before the membership in it is stored.
- * The previous generation's files are removed only when the new one has a log, or this manager has joined it.
+ * The stored `membership` names this manager's generation, and whether it is `founding` or `joining`. `own.moveTo` stores a new membership.
+ *
+ * A crash at any moment leaves enough on the disk to continue. A generation's journal is durable before the membership in it is stored.
+ * The previous generation's files are removed only when the new generation has a log, or this manager has joined the new generation.
  */
 export class GenerationHandover {
   readonly #options: GenerationHandoverOptions;
@@ -148,7 +151,7 @@ export class GenerationHandover {
 
   /**
    * Creates a clustered log. Returns false if the other managers did not come, or were lost meanwhile.
-   * Failures are retried here: a restart of the manager would reset the time limit, and writes wait until it ends.
+   * Failures are retried here, because a restart of the manager would reset the time limit, and the swarm accepts no writes meanwhile.
    */
   async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
     const { servers, clock, report } = this.#options;
@@ -174,7 +177,7 @@ export class GenerationHandover {
     if (founding !== undefined) own.moveTo(begun);
   }
 
-  /** Begins the next generation, when the log's servers are lost and no other manager can have written to this one. */
+  /** Begins a standalone generation. Called when the log's servers are lost, and no other manager can have written to the current log. */
   async retreat(manager: Pick<Manager, 'snapshot'>): Promise<void> {
     this.#isLeaving = true;
     await this.#found(this.#options.own.membership.generation + 1, 'alone', manager.snapshot());
@@ -201,8 +204,9 @@ export class GenerationHandover {
   }
 
   /**
-   * Moves on from a closed generation. The next one's founder begins it. The other managers wait until it has, because without their
-   * servers it may never learn that its last record was written. Rejects when the scope ends.
+   * Moves on from a closed generation. The founder of the next generation begins it at once. The other managers keep their servers running
+   * until the next generation has begun, because the founder may need those servers to learn that its last record was written.
+   * Rejects when the scope ends.
    */
   async advance(manager: Pick<Manager, 'view' | 'snapshot'>, scope: AbortSignal): Promise<void> {
     const { own, files, others } = this.#options;

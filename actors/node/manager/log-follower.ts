@@ -20,6 +20,7 @@ export interface OtherManager {
   readonly addr: string;
 }
 
+/** Returns the other managers that this node's files name, with one entry for each address. */
 export function otherManagers(
   files: Pick<ManagerFiles, 'managers' | 'peers'>,
   ownId: string,
@@ -50,7 +51,10 @@ interface ReceivedOffer {
 
 /**
  * Finds the current generation of the state log through other managers, registers this manager in it, and detects when the log continues
- * without it. Another manager responds with an "offer", which has everything that is needed to join.
+ * without this manager. Another manager responds with an "offer", which has everything that is needed to join. In an offer:
+ * - `generation` is the generation to join, and `current` is the generation that the responding manager is in.
+ * - `peers` lists the managers of the log, with their addresses and their "pins", the digests of their keys.
+ * - `index` is the record of the state from which the offer was made.
  */
 export class LogFollower {
   readonly #own: Follower;
@@ -65,8 +69,8 @@ export class LogFollower {
 
   /**
    * Requests offers for a manager that has not joined the log, and registers it there. An offer of another generation is accepted at
-   * once. Resolves when the manager has joined, or the scope ends. It must stop searching then, because a member may be the founder of
-   * the next generation.
+   * once. Resolves when the manager has joined, or the scope ends. The search must stop after the join, because this manager may then be
+   * the founder of the next generation.
    */
   async seek(scope: AbortSignal): Promise<void> {
     const own = this.#own;
@@ -123,9 +127,13 @@ export class LogFollower {
   }
 
   /**
-   * Watches over a manager that has joined the log. While something is wrong, it checks whether the log continues elsewhere or without
-   * this manager, and whether others have keys that it does not know, without which it receives no records. The queried manager admits
-   * this one's own key. If the state lacks that key, this manager has it recorded.
+   * Runs after this manager has joined the log. While `#suspectsProblem` is true, it requests offers from the other managers. The request
+   * also makes each queried manager admit this manager's key. Each offer is handled as follows:
+   * - An offer from an earlier generation is ignored.
+   * - An offer from a later generation makes this manager join that generation.
+   * - An up-to-date offer that does not list this manager makes this manager join again.
+   * - Otherwise newer peers are stored, because this manager receives no records without the other managers' keys. If the offer lacks this
+   * manager's key, the key is registered.
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
     // `knownIndex` is the newest record up to which the peers are known. Offers from an older state prove nothing.
@@ -140,7 +148,7 @@ export class LogFollower {
           knownIndex = Math.max(knownIndex, manager.view().index);
           const isPlaced = offer.peers.some((peer) => peer.nodeId === nodeId);
           if (!isPlaced && offer.index >= knownIndex) {
-            // it was removed and promoted again before it received either change
+            // This manager was removed and promoted again before it received either change.
             this.#report('seat_lost', { generation }, 'warn');
             return this.#acceptOffer(offer);
           }
@@ -156,7 +164,7 @@ export class LogFollower {
     const { files } = own.ports;
     const view = manager.view();
     const node = view.node(own.membership.nodeId);
-    // a manager that is removed and stays a worker learns it from its certificate
+    // Only a removed manager that was promoted again matters here. A manager that stays a worker learns of that from its certificate.
     const lacksPlace = node?.role === 'manager' && node.manager === undefined;
     return (
       manager.leaderId() === '' ||
@@ -180,7 +188,7 @@ export class LogFollower {
     return Math.max(knownIndex, index);
   }
 
-  /** Moves a manager that is not admitted to a later generation of the log, if there is one. */
+  /** For a manager that was not admitted: joins a later generation of the log. Returns false if no other manager is in a later one. */
   async leave(scope: AbortSignal): Promise<boolean> {
     const { generation } = this.#own.membership;
     const found = await this.#offers(scope);
@@ -230,7 +238,7 @@ export class LogFollower {
     );
   }
 
-  /** Returns the offers of all managers that respond, in no particular order. */
+  /** Returns the offers of all managers that respond, in no particular order. A refusal triggers a certificate renewal (`#verify`). */
   async #offers(scope: AbortSignal): Promise<readonly ReceivedOffer[]> {
     const { files, client } = this.#own.ports;
     const found: ReceivedOffer[] = [];
@@ -247,7 +255,7 @@ export class LogFollower {
     return found;
   }
 
-  /** Verifies another manager's refusal by requesting a new certificate, at a limited rate. Only the certificate can confirm it. */
+  /** Checks another manager's refusal by requesting a new certificate, at a limited rate. Only the certificate shows this node's role. */
   #verify(refusedBy: string): void {
     const now = this.#own.ports.clock.now();
     if (now < this.#nextVerifyAt) return;

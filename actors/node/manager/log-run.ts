@@ -18,7 +18,7 @@ import { LogFollower } from './log-follower.ts';
 import type { OwnManager } from './own-manager.ts';
 import type { ManagerLinks } from './ports.ts';
 
-/** A founder gives up a generation of several managers that has not begun by then, ms. */
+/** How long a founder tries to create a clustered log before it abandons the generation, ms. */
 const foundingTimeoutMs = 30_000;
 const aloneToDo =
   'restore the store, or recover from the journal: docker swarm init --force-new-cluster';
@@ -62,7 +62,8 @@ export class LogRun {
     this.#links = links;
     if (form === 'several' && founding !== undefined)
       background(this.#watchJoiners(links, scope), this.#report, 'joiners_not_watched');
-    // This must follow the connect, because a single manager stops its log as soon as any program listens at the joiner's address.
+    // `seek` registers this manager, which must follow the connect to its own server. A single manager closes its log as soon as any
+    // program listens at the joiner's address.
     if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
@@ -220,11 +221,12 @@ export class LogRun {
 
   async #close(): Promise<void> {
     this.#end.abort();
-    // what has begun ends with the scope, and may have opened something until then
+    // A running `open` ends with the scope. It is awaited, because it may still open connections or the manager, which are closed below.
     await this.#opening?.catch(() => undefined);
     this.#own.setManager(undefined);
     await this.#manager?.stop();
-    // The only manager of a log supports no other one, so its first joiner need not wait for the end of a lease.
+    // In a clustered log, this manager may have supported a leader's lease until now, so its next run must wait for that lease to expire.
+    // A standalone manager supports no other leader, so the first join need not wait.
     if (this.#manager !== undefined && this.#form === 'several')
       this.#own.noGrantSince = this.#own.ports.clock.now();
     await this.#links?.close();
@@ -262,7 +264,10 @@ export class LogRun {
     this.#own.joinAgain();
   }
 
-  /** Handles a divergence from the log. Other managers continue without this one until an operator decides. A single one keeps checking. */
+  /**
+   * Handles a divergence of this manager's state from the log. In a clustered log, this manager stays stopped until an operator decides,
+   * and the other managers continue. A standalone manager reports the failure and keeps checking.
+   */
   #onDivergence(why: string): void {
     const { identity, starts, emit } = this.#own;
     if (identity.form !== 'several') {

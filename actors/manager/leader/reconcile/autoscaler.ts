@@ -42,7 +42,7 @@ interface History {
   readonly specVersion: number;
   /** The replica counts that recent measurements have called for. */
   readonly demands: readonly Demand[];
-  /** The errors from reading the service's custom metric since it was last known. */
+  /** The latest errors from reading the service's custom metric or its connection counts. A successful reading clears the list. */
   readonly errors?: readonly string[] | undefined;
   /** The last time at which the service may have had connections, ms. */
   readonly usedAt: number;
@@ -51,11 +51,12 @@ interface History {
 /** Maximum age of a usage report that still counts, ms. */
 const reportValidMs = 2.5 * scaleEveryMs;
 
-/** Autoscales services on the load that nodes report. Reports are kept in memory only, so a new leader first collects enough of them. */
+/** Autoscales services on the load that nodes report. Reports are kept in memory only, so a new leader first has to collect reports. */
 export class Autoscaler implements ClusterReconciler {
   readonly name = 'autoscaler';
   readonly #ports: AutoscalerPorts;
   readonly #admission: Admission;
+  /** The latest usage report of each task, by task ID. */
   readonly #reported = new Map<string, Reported>();
   /** The last custom metric that a bus client has sent for each service. */
   readonly #pushedMetrics = new Map<string, { readonly load: number; readonly at: number }>();
@@ -121,6 +122,7 @@ export class Autoscaler implements ClusterReconciler {
     return { ...outcome, ...(this.#histories.size > 0 && { wakeAt }) };
   };
 
+  /** Begins a new history if an autoscaled service is new or has changed. Forgets a service that is not autoscaled. */
   #track({ id, spec, specVersion }: Service): void {
     if (scaleRuleOf(spec) === undefined) this.#forget(id);
     else if (this.#histories.get(id)?.specVersion !== specVersion)
@@ -147,7 +149,10 @@ export class Autoscaler implements ClusterReconciler {
     }
   }
 
-  /** Returns the service's history with one more measurement. */
+  /**
+   * Returns the service's history with one more measurement. The replica demand is computed from the running tasks' recent reports, a
+   * metric that a bus client has pushed, and the connection counts. `connections.silent` names a node whose count is missing.
+   */
   #measure(
     service: Service,
     history: History,

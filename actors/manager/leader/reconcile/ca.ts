@@ -29,12 +29,16 @@ export interface CaReconcilerPorts extends CaPorts, ReconcilerPorts {
   readonly term: LeaderTerm;
 }
 
-/** Keeps nodes informed of roots and managers, and rotates their certificates to the current root. */
+/**
+ * Sends nodes the "membership", which is the root CA certificates and the list of managers. During a root CA rotation, it also has the
+ * nodes renew their certificates with the new root.
+ */
 export class CaReconciler implements ClusterReconciler {
   readonly name = 'ca';
   readonly #ports: CaReconcilerPorts;
+  /** The membership that the nodes were last notified of. Initially the membership at the start of this leader's term. */
   #notified: Membership | undefined;
-  /** When each node was last sent a renewal request, ms. This limits repeats: a plan runs with every change, and a node needs some time. */
+  /** When each node was last sent a renewal request, ms. This limits repeats, because every change causes a plan and renewals take time. */
   readonly #renewalRequestedAt = new Map<string, number>();
 
   constructor(ports: CaReconcilerPorts) {
@@ -62,7 +66,7 @@ export class CaReconciler implements ClusterReconciler {
     return inquiry.replayingTools();
   }
 
-  /** Advances a root CA rotation: requests renewals from the next nodes, or finishes it. */
+  /** Advances a root CA rotation: requests certificate renewals from the next nodes, or finishes the rotation. */
   readonly plan = async (): Promise<PlanOutcome> => {
     const { tools, newJoinToken } = this.#ports;
     let renewals: readonly string[] = [];

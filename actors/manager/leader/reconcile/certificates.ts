@@ -34,7 +34,7 @@ const tokenMs = { poll: 250, limit: 20_000 } as const;
 
 /**
  * Obtains and renews the TLS certificates of the HTTPS proxy's sites (host names), from an ACME CA or from a user's secret. Orders run in
- * the background, so a slow one delays no other. A recovery drill, which is a trial restore of the swarm, orders none.
+ * the background, so a slow order delays no other order. A recovery drill, which is a trial restore of the swarm, orders no certificates.
  */
 export class Certificates implements ClusterReconciler {
   readonly name = 'certificates';
@@ -109,6 +109,7 @@ export class Certificates implements ClusterReconciler {
       await pause(clock, tokenMs.poll, neverAborted);
   }
 
+  /** Gets one site's certificate, from the user's secret if the order has one and otherwise from the CA, and commits the result. */
   async #obtain(
     issuer: SiteCertificates,
     order: Order,

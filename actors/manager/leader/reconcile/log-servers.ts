@@ -33,10 +33,13 @@ export interface LogServersPorts extends ReconcilerPorts, Pick<Runtime, 'clock'>
 export type LogServersEvent =
   /** Another manager should lead, because this one is being demoted. */
   | { readonly type: 'yield' }
-  /** The log's servers are lost, and this is the only manager that counts: it continues alone. */
+  /** The log's servers are lost, and this manager is the only voter, so it should continue alone. */
   | { readonly type: 'stranded' };
 
-/** Intervals between checks of the log's servers, ms: while a manager joins, during other changes, after them, and at most. */
+/**
+ * Intervals between checks of the log's servers, ms: while a manager joins (`joining`), while steps remain (`busy`), when no step remains
+ * (`idle`), and once the managers have also been unchanged for a while (`settled`).
+ */
 const checkMs = { joining: 50, busy: 300, idle: 2_000, settled: 10_000 } as const;
 /** A joining manager whose server is down for this long has failed, ms. The log then continues without it. */
 const strandedMs = 8_000;
@@ -46,12 +49,14 @@ const strandedMs = 8_000;
  * - The log's "form" is `alone` (one server) or `several` (clustered). nats-server cannot convert between them, so a change of form
  * closes the log and begins a new one, the next "generation".
  * - A "survey" is the servers' report on the log's replicas and on which server leads them.
+ * - A "placed" manager has reported its addresses, and so takes part in the log. It may still be joining, or already be leaving.
  * - A "voter" is a manager that has finished joining, and takes part in elections.
+ * - The leader is "stranded" if it is the only voter and the log has stopped working, because a joining manager's server is down.
  */
 export class LogServersReconciler implements ClusterReconciler {
   readonly name = 'log-servers';
   readonly #ports: LogServersPorts;
-  /** When each manager became a member: a new one has not received a heartbeat yet. */
+  /** When this leader first saw each manager as a voter, on the clock. A new voter has not received a heartbeat yet. */
   #votersSince: ReadonlyMap<string, number> = new Map();
   /** Since when the log's servers have neither replied nor taken a record, on the clock. */
   #strandedSince: number | undefined;
@@ -102,7 +107,7 @@ export class LogServersReconciler implements ClusterReconciler {
     };
   }
 
-  /** Returns the pause before the next plan. It starts short while some manager is not a voter yet, because its join waits. */
+  /** Returns the pause before the next plan. While a manager is joining, the pause starts short, because the join waits for the plans. */
   #pauseMs(isIdle: boolean): number {
     const { view, clock } = this.#ports;
     const sinceMs = clock.now() - this.#changedAt;
@@ -175,7 +180,7 @@ export class LogServersReconciler implements ClusterReconciler {
     report('generation_closed', { index: view.index });
   }
 
-  /** Reports whether a joining manager's server responds. A log on two servers needs both, so one that is down would stop the cluster. */
+  /** Reports whether a joining manager's server responds. A log on two servers needs both, so a dead server would stop the cluster. */
   async #joinerResponds(): Promise<boolean> {
     const { group, view, nodeId } = this.#ports;
     const requests = placedManagers(view)
@@ -198,7 +203,10 @@ export class LogServersReconciler implements ClusterReconciler {
     }));
   }
 
-  /** Reports whether a plan is due because a manager's reachability differs from the state. Called with each heartbeat. */
+  /**
+   * Reports whether a plan is due because a manager's reachability differs from the state. Called with each heartbeat. As a side effect, it
+   * starts `#checkStranded` in the background, which may emit `stranded`.
+   */
   isPlanDue(): boolean {
     background(this.#checkStranded(), this.#ports.report, 'stranding_not_looked_at');
     return placedManagers(this.#ports.view).some((node) => this.#differs(node));
@@ -229,13 +237,13 @@ export class LogServersReconciler implements ClusterReconciler {
     if (placedManagers(view).some((node) => isVoter(node) && node.id !== nodeId)) return;
     // No other check starts while the survey runs.
     this.#nextStrandedCheckAt = Number.POSITIVE_INFINITY;
-    // of several joiners, the one with the log's copy may be lost while the others reply
+    // A response is not enough, the stream needs a leader: the joiner with the log's replica may be lost while other joiners reply.
     const hasStreamLeader = await group.survey().then(
       ({ leader }) => leader !== '',
       () => false,
     );
     this.#nextStrandedCheckAt = clock.now() + checkMs.busy;
-    // servers that do not reply may still take records, which would be lost
+    // Servers that do not respond to the survey may still accept records. Giving up the generation would lose those records.
     const hasAdvanced = view.index > this.#lastCheckedIndex;
     this.#lastCheckedIndex = view.index;
     this.#strandedSince = hasStreamLeader || hasAdvanced ? undefined : (this.#strandedSince ?? now);
@@ -244,7 +252,7 @@ export class LogServersReconciler implements ClusterReconciler {
     emit({ type: 'stranded' });
   }
 
-  /** Marks managers that acknowledge no heartbeats as unreachable. */
+  /** Commits each voter's changed reachability. A voter that acknowledges no heartbeats is unreachable. */
   async #noteReachability(): Promise<void> {
     const { view, clock, propose } = this.#ports;
     const now = clock.now();

@@ -9,7 +9,7 @@ export interface PlanOutcome {
   readonly wakeAt?: number | undefined;
   /** Whether the plan's object no longer exists, and nothing of it is left to clean up. */
   readonly gone: boolean;
-  /** Whether the plan changed nothing, so that the next one probably will not either. */
+  /** Whether the plan changed nothing. The next plan will then probably change nothing either. */
   readonly idle: boolean;
   readonly reasons?: readonly Reason[] | undefined;
 }
@@ -18,7 +18,7 @@ export interface PlanOutcome {
 export interface PlanPacing {
   /** Pauses after a plan, in which changes are gathered for the next one. */
   readonly settleMs: { readonly afterChange: number; readonly afterNothing: number };
-  /** Pause after a first failure, which doubles up to the last. */
+  /** The pause after a failed plan. It starts at `first`, and doubles with each failure up to `last`. */
   readonly retryMs: { readonly first: number; readonly last: number };
 }
 
@@ -32,6 +32,7 @@ export interface Planner extends PlanPacing {
 interface ReconcilerContext {
   /** What is reconciled: an object's ID, or the name of a cluster-wide reconciler. */
   readonly key: string;
+  /** Whether something has changed since the last plan began. */
   readonly dirty: boolean;
   readonly wakeAt: number | undefined;
   readonly idle: boolean;
@@ -130,7 +131,7 @@ export function isSettled(reconciler: ChildActor | undefined): boolean {
   return context?.idle === true && context.reasons.length === 0;
 }
 
-/** Makes a reconciler plan again. One that is already marked gets no event, because every command wakes some. */
+/** Makes a reconciler plan again. A reconciler that is already dirty gets no event, which saves work because wake-ups are frequent. */
 export function wake(reconciler: ChildActor): void {
   if (contextOf(reconciler)?.dirty !== true) reconciler.send({ type: 'dirty' });
 }

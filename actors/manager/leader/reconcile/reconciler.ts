@@ -63,7 +63,7 @@ export interface ReconcilerPorts extends Pick<Runtime, 'report'> {
   readonly propose: <T>(decide: Decide<T>, origin?: Origin) => Promise<Committed<T>>;
 }
 
-/** How often a busy object is planned again, ms. Its work may wait for a change of another object, which does not wake its plan. */
+/** How often a busy object is planned again, ms. The object may be waiting for another object, whose changes do not wake its plan. */
 const busyPlanMs = 15_000;
 
 /** The pacing of most plans. */
@@ -72,7 +72,7 @@ export const commonPace: PlanPacing = {
   retryMs: { first: 100, last: 5_000 },
 };
 
-/** The pace of plans that tasks wait for: first their addresses, then their nodes. */
+/** A faster pacing for plans that tasks wait for, such as address allocation and scheduling. */
 export const promptPace: PlanPacing = {
   settleMs: { afterChange: 5, afterNothing: 5 },
   retryMs: { first: 10, last: 1_000 },
@@ -151,7 +151,7 @@ export class Reconcilers {
     });
   }
 
-  /** Makes the first plans, which find what the last leader left undone. */
+  /** Makes the first plans, which find what the last leader left undone. All plans are repeated whenever the wall clock jumps. */
   start(): void {
     this.#wakeObjects();
     this.#clockWatch.start(() => {
@@ -181,7 +181,7 @@ export class Reconcilers {
     for (const { name, observe } of cluster) if (observe(applied)) this.wake(name);
   };
 
-  /** Wakes a cluster reconciler. One that is being restarted begins with a plan anyway. */
+  /** Wakes a cluster reconciler. Does nothing while the reconciler restarts, because it begins with a plan anyway. */
   wake(name: string): void {
     const actor = this.#options.actor(name);
     if (actor !== undefined) wake(actor);
@@ -193,6 +193,7 @@ export class Reconcilers {
     await Promise.all(this.#entries.map(({ actors }) => actors.stopAll()));
   }
 
+  /** Wakes an object's actor. If the object has no actor and needs one, this starts the actor. */
   #wake({ reconciler, logic, actors }: ReconcilerEntry, key: string): void {
     if (actors.has(key)) {
       const actor = actors.get(key);
@@ -211,7 +212,7 @@ export class Reconcilers {
     const about = { [field]: key };
     const span = tracer.begin('plan', tracer.originOf(key), about);
     const decide: Parameters<typeof commitPlan>[2] = (state, ctx) => {
-      // the clock may jump and return between two checks, and leave this plan with a wrong deadline
+      // The wall clock may jump and jump back between two periodic checks, which would leave this plan with a wrong deadline.
       this.#clockWatch.sample();
       return plan(state, key, ctx);
     };

@@ -38,7 +38,7 @@ const failure = (error: unknown): { readonly error: string } => ({ error: errorT
 
 /**
  * Backs up the cluster state and the locally built images for disaster recovery. It also tests the saved images, and restores them on
- * request. Nothing is recorded before the work ends, so the next leader repeats what this one has begun.
+ * request. Nothing is recorded before a job ends, so the next leader repeats a job that this leader has left unfinished.
  */
 export class RecoveryState implements ClusterReconciler {
   readonly name = 'recovery-state';
@@ -121,7 +121,7 @@ export class RecoveryState implements ClusterReconciler {
       mayCreate: recovery.state?.repository !== repository,
     };
     const { warning, neededTags } = await store.saveState(access, state, scope);
-    // Images that no stored state needs are removed only after a run that has saved all current ones.
+    // Images that no stored state needs are removed only if this run has saved all current images.
     const cleanup: Outcome = images.error
       ? {}
       : await store
@@ -130,6 +130,7 @@ export class RecoveryState implements ClusterReconciler {
     return { repository, state: { warning }, images: { ...images, ...cleanup } };
   }
 
+  /** Saves the images that services need. If the repository fails, the result has the error and the last run's list of images. */
   async #saveImages(
     recovery: Recovery,
     access: RecoveryAccess,

@@ -17,7 +17,7 @@ import {
   type ReconcilerPorts,
 } from './reconciler.ts';
 
-/** Assigns nodes to the tasks that wait for one, in passes over all of them. */
+/** Returns the reconciler that assigns pending tasks to nodes. Each plan is one "pass" over all pending tasks. */
 export function schedulerOf(
   ports: ReconcilerPorts & { readonly realUse: RealUse },
 ): ClusterReconciler {
@@ -27,7 +27,7 @@ export function schedulerOf(
     pace: promptPace,
     observe(applied) {
       scheduler.observe(applied);
-      // A task is "displaced" when it is preempted by one of higher priority, or when an operation needs its volume.
+      // A task is "displaced" when a task of higher priority preempts it, or when an operation needs its volume.
       for (const change of applied)
         if (change.kind === 'task' && change.after?.displaced === true && !change.before?.displaced)
           ports.report('task_displaced', { task: change.id, service: change.after.serviceName });
@@ -59,7 +59,7 @@ export function schedulerOf(
 
 /**
  * Reports whether a change needs a scheduling pass: a node, a volume or its policy has changed, a task waits for a node, or a task has
- * freed resources. That happens when it ends, and when an ended task is no longer wanted.
+ * freed resources. A task frees resources when it ends, and again when the ended task is no longer wanted.
  */
 function concernsScheduler({ kind, before, after }: Applied): boolean {
   if (kind === 'task') return needsPass(before, after);
@@ -79,10 +79,19 @@ function mayEndWait({ kind, before, after }: Applied): boolean {
   return kind === 'task' && runsHealthy(after) && !runsHealthy(before);
 }
 
-/** Reports whether a change may free resources that are reserved for a replacement: a service or such a replacement has changed. */
+/**
+ * Reports whether a change may free resources that are reserved for a replacement task. Any change of a service may do so, as may a
+ * change of a task that holds such a reservation (`oldReservation`).
+ */
 const mayEndReservation = ({ kind, before }: Applied): boolean =>
   kind === 'service' || (kind === 'task' && before?.oldReservation !== undefined);
 
+/**
+ * Reports whether a task's change needs a scheduling pass:
+ * - The task is pending.
+ * - The task had ended and was still wanted, and is now deleted or no longer wanted.
+ * - The task had not ended, and has now ended or is deleted.
+ */
 function needsPass(before: Task | undefined, after: Task | undefined): boolean {
   if (after?.status.state === 'pending') return true;
   if (before === undefined) return false;

@@ -59,7 +59,7 @@ function planSchedule(
   return wakeAt === undefined ? plan : { ...plan, wakeAt: wakeAt + now - wallNow };
 }
 
-/** Stores the time of a job's next run if it has none. After the clock was set back, an earlier time replaces the stored one. */
+/** Stores a job's next run time if no time is stored. After the clock was set back, the time is recalculated and stored if earlier. */
 function planRun(
   { id, spec, nextRunAt: storedRunAt }: Service,
   now: number,
@@ -74,7 +74,10 @@ function planRun(
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }] };
 }
 
-/** Stores the current or next update window once the stored one has ended. After the clock was set back, an earlier one replaces it. */
+/**
+ * Stores the current or next update window once the stored window has ended. After the clock was set back, the window is recalculated,
+ * and stored if it begins earlier.
+ */
 function planWindow(
   { id, spec, updateWindow: storedWindow }: Service,
   now: number,

@@ -29,11 +29,11 @@ export const services: ObjectReconciler = {
       else if (change.kind === 'task') yield* servicesAffectedBy(view, change);
       else if (change.kind === 'node' && nodeMattersToPlans(change))
         for (const { serviceId } of view.tasksOfNode(change.id)) yield serviceId;
-      // A `home` lists the copies of a local volume. The advice shown for a task that is stranded on a down node depends on them.
+      // A `home` lists the copies of a local volume. The advice shown for a task that is stranded on a down node depends on those copies.
       else if (change.kind === 'home')
         for (const { nodeId } of change.after?.copies ?? [])
           yield* strandedOn(view, view.node(nodeId));
-    // The members of a replicated database stop one at a time, so a change to one concerns the services of the others.
+    // The members of a replicated database stop one at a time, so a change to one member concerns the other members' services.
     yield* servicesAffectedByMembers(view, applied);
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some(concernsAllPlans)) return;
@@ -60,9 +60,12 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
 }
 
 /**
- * Returns the services whose plan may change with a task. Between its acceptance by a node and its end, a task matters only to updates
- * and the proxy, which wait until it runs, and when it is preempted. A task that gets no node or address matters too, because it may
- * block others, or another slot may stand in for it (domain/orchestration/planners/stand-ins.ts).
+ * Returns the task's service and that service's sidecars if the task's change may affect their plans. These changes matter:
+ * - The task was created or deleted, its desired state has changed, or it was preempted (`displaced`).
+ * - The task has got an error, or has changed its node after an error. A task that gets no node or address may block other tasks, or
+ * another slot may stand in for it (domain/orchestration/planners/stand-ins.ts).
+ * - The task has ended.
+ * - The task is running, and its service has an update status or is the HTTPS proxy. Updates and the proxy wait for running tasks.
  */
 function servicesAffectedBy(view: View, { before, after }: TaskChange): readonly string[] {
   const task = after ?? before;
@@ -83,7 +86,10 @@ function servicesAffectedBy(view: View, { before, after }: TaskChange): readonly
 }
 type TaskChange = Extract<Applied, { kind: 'task' }>;
 
-/** Returns the name of the job template whose queue may advance: that of a dispatched job, or else the changed service's own name. */
+/**
+ * Returns the name of the job template whose queue may advance after a service's change. For a dispatched job, that is the job's template.
+ * Any other service may be a template itself, so its own name is returned.
+ */
 function queueOf(change: Applied): readonly string[] {
   const service = change.kind === 'service' ? (change.after ?? change.before) : undefined;
   return service ? [service.dispatch?.template ?? service.spec.Name] : [];
@@ -103,6 +109,7 @@ function concernsAllPlans(change: Applied): boolean {
   );
 }
 
+/** Reports whether a node was added or removed, or has changed in a field that service plans read. */
 export const nodeMattersToPlans = ({ before, after }: NodeChange): boolean =>
   before === undefined || after === undefined || !sameForPlans(before, after);
 type NodeChange = Extract<Applied, { kind: 'node' }>;

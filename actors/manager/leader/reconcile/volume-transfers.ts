@@ -35,7 +35,10 @@ import type { PlanOutcome } from './reconciler.machine.ts';
 import { type ClusterReconciler, promptPace } from './reconciler.ts';
 import type { StoragePorts } from './volume-homes.ts';
 
-/** Returns the host names and the source's size and age, with which the target node describes both copies if it already has data. */
+/**
+ * Returns the host names of a transfer, and the size and age of a move's source. If the target node already has data in the volume, it
+ * uses these facts to describe both copies.
+ */
 function descriptionOf(
   view: View,
   { source, to, facts }: VolumeTransfer,
@@ -84,7 +87,7 @@ export class VolumeTransfers implements ClusterReconciler {
     return { gone: false, idle: true, ...(work.length > 0 && { wakeAt: now() + jobPollMs }) };
   };
 
-  /** Runs the current step for all volumes of a transfer, and commits the results. If one volume is blocked, no step runs for any. */
+  /** Runs the current step for all volumes of a transfer, and commits the results. If any volume is blocked, all volumes skip the step. */
   async #advance(transfer: VolumeTransfer): Promise<void> {
     const { view, now } = this.#ports;
     if (this.#jobs.isBackingOff(transfer.id)) return;
@@ -126,7 +129,16 @@ export class VolumeTransfers implements ClusterReconciler {
     return new Map([...reports].map(([id, one]) => [id, warning ? { ...one, warning } : one]));
   }
 
-  /** Starts or polls the current step of one volume's transfer. `bytes` is the size of all volumes that move together. */
+  /**
+   * Starts or polls the current step of one volume's transfer. `bytes` is the size of all volumes that move together. `transfer.to` is the
+   * target node, and `transfer.facts` describes the source volume. The job depends on the step:
+   * - `stop` needs no job.
+   * - `prepare` has the target node prepare for the incoming data.
+   * - `activate`, and `finish` of a restore or an import, has the target node put the new data in place.
+   * - Any other step of a restore or an import has the target node load the data.
+   * - `inspect` of a move has the source node examine the volume.
+   * - Any other step of a move copies the data to the target node. `finish` is the last of these copies.
+   */
   async #step(home: Transferred, bytes: number): Promise<StepReport> {
     const { bus, view, term } = this.#ports;
     const { id: volume, transfer } = home;
@@ -169,7 +181,10 @@ export class VolumeTransfers implements ClusterReconciler {
     return run({ do: 'pull', peer, isFinal });
   }
 
-  /** Counts a failed step. The transfer fails if a node has refused it, or after too many attempts unless it can no longer be cancelled. */
+  /**
+   * Counts a failed step. The whole transfer fails if a node has refused the step. It also fails after too many attempts, unless the
+   * transfer can no longer be cancelled.
+   */
   async #fail(transfer: VolumeTransfer, error: unknown): Promise<void> {
     const { view, report } = this.#ports;
     const { id, step } = transfer;
@@ -183,7 +198,7 @@ export class VolumeTransfers implements ClusterReconciler {
   /** Erases a copy. The erasure is confirmed again before each request to the node, because the home may be lost between two requests. */
   async #erase(home: VolumeHome, requested: VolumeCopy): Promise<void> {
     const { bus, view, propose } = this.#ports;
-    // The witnesses are the copies that their nodes must report on first, above all the home, which must still have the data.
+    // "Witnesses" are the copies that nodes must report on before the erasure. Above all, the home must still have the data.
     const witnesses = witnessesOf(view, home, requested).map((one) => [home, one] as const);
     const reportOf = (await observeCopies(bus, view, witnesses))(home);
     const { result: copy } = await propose((state, { now }) =>
@@ -199,7 +214,7 @@ export class VolumeTransfers implements ClusterReconciler {
         job: compact({
           do: 'remove' as const,
           dataId: copy.dataId,
-          // The source of a move may have been written to since. A `proof` of 'none' means that nothing has to be confirmed.
+          // The source of a move may have been written to since the move, so its node checks that first. `proof: 'none'` waives the check.
           mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
         }),
       })
@@ -209,7 +224,7 @@ export class VolumeTransfers implements ClusterReconciler {
       );
   }
 
-  /** Commits changes atomically. Unlike a plan's, they are never split over several records. */
+  /** Commits changes atomically. Unlike with `commitPlan`, the changes are never split over several records. */
   #commit(decide: (state: View) => readonly Change[]): Promise<unknown> {
     return this.#ports.propose((state) => ({ changes: decide(state), result: undefined }));
   }

@@ -48,7 +48,7 @@ const nodeWaitMs = 120_000;
 export class VolumeVerifier implements ClusterReconciler {
   readonly name = 'volume-verifier';
   readonly #ports: StoragePorts;
-  /** The time of the next scheduled verification, until something changes. */
+  /** The time of the next scheduled verification. Plans do nothing before then, unless a relevant change resets this to 0. */
   #idleUntil = 0;
   /** Since when each request has had no node, ms. */
   readonly #waiting = new WeakMap<VerifyRequest, number>();
@@ -80,7 +80,7 @@ export class VolumeVerifier implements ClusterReconciler {
     return { gone: false, idle: true, wakeAt: now() + pollMs };
   };
 
-  /** Requests the next scheduled verification if it is due, and otherwise sleeps until it is. */
+  /** Requests the next scheduled verification if it is due. Otherwise returns its time as the time of the next plan. */
   async #schedule(): Promise<PlanOutcome> {
     const { view, now } = this.#ports;
     const next =
@@ -94,7 +94,10 @@ export class VolumeVerifier implements ClusterReconciler {
     return { gone: false, idle: false };
   }
 
-  /** Records the result of a requested verification whose job has finished, or begins one that has no job yet. */
+  /**
+   * Records the result of a requested verification whose job has finished, or begins a verification that has no job yet. If no node can run
+   * the job, the verification waits up to `nodeWaitMs` for a node, and then fails.
+   */
   async #advance(requestedHome: VolumeHome): Promise<void> {
     const { view, now } = this.#ports;
     if (followVerification(view, requestedHome, now()).length > 0)

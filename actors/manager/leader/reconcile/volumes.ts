@@ -146,8 +146,8 @@ export class VolumeReconciler implements ClusterReconciler {
     // `leave` has a node unmount the volume. All other steps are calls to the plugin's controller.
     if (step.do === 'leave') return this.#unmountOnNode(volume, step.nodeId);
     const { volumeControllers, view } = this.#ports;
-    // Without `info`, the plugin's ID of the volume is unknown, but an earlier create without a response may have succeeded.
-    // Repeating the create reveals what to delete, and a failure means that there is nothing.
+    // Without `info`, the plugin's ID of the volume is unknown. But an earlier create that got no response may have succeeded.
+    // Repeating the create reveals the ID to delete. If the create fails, there is assumed to be nothing to delete.
     if (step.do === 'remove' && volume.info === undefined)
       return this.#execute(volume, { do: 'create' }, scope).catch(() => ({}));
     if (volumeControllers === undefined)
