@@ -39,7 +39,10 @@ export interface RouteTasks {
   readonly coming: readonly Task[];
 }
 
-/** Reports whether a task may get a node soon: the scheduler has not refused it, or it waits for the task or volume that it takes over. */
+/**
+ * Reports whether an unassigned task may get a node soon. That is so if the scheduler has not refused the task, if the task belongs to an
+ * update, or if the task replaces a displaced task. In the last two cases, it may only be waiting for its predecessor or its volume.
+ */
 function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean {
   if (!status.err || byUpdate) return true;
   // A `displaced` task was preempted, or stopped for an operation on its volume. One that no longer exists counts as displaced.
@@ -83,16 +86,24 @@ export const isAwaited = (view: View, service: Service): boolean =>
     return ready.length === 0 && coming.length > 0;
   });
 
-/** Reports whether the task accepts connections on one of these ports, although its own route names another. Nothing probes it there. */
+/**
+ * Reports whether the task does not listen on the port of its own version of the route, but has one of these `ports` open.
+ * The virtual IP would send requests to that open port, which nothing has probed.
+ */
 const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]): boolean =>
   passesChecks(task) &&
   !isListening(route, task) &&
   ports.some((port) => task.sockets?.open.includes(port));
 
 /**
- * Returns a route's backends. The proxy normally connects to tasks directly, because its idle connections to a virtual IP would stay with
- * tasks that stop. Services that scale on connections need the virtual IP, where those are counted. So do held requests, because they
- * keep the backends that they arrived with.
+ * Returns a route's backends. The cases, in order:
+ * - No task is ready, but a task is expected or the service is scaled to zero: the route is held, and uses the virtual IP. A held request
+ *   keeps the backends that it arrived with, so the address must not depend on the task that will serve it.
+ * - Normally the backends are the tasks' own addresses, because idle connections to a virtual IP would stay with tasks that stop.
+ * - A service that autoscales on connections uses the virtual IP, where the connections are counted. `tasks` then lists the tasks'
+ *   addresses separately.
+ *
+ * `maySleep` makes requests wait for a task. `drainS` is how long a stopping task may take to finish its requests.
  */
 export function backendsOf(
   view: View,

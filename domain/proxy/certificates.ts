@@ -64,6 +64,7 @@ function dueTime(view: View, order: Order): number {
   return order.secret ? Infinity : Math.max(retryAt, renewalTime(certificate));
 }
 
+/** What the leader does next about certificates. `wakeAt` is when to plan again, ms. */
 export interface CertificatePlan {
   /** The orders to begin once the changes are committed. */
   readonly orders: readonly Order[];
@@ -137,7 +138,7 @@ const expiredDomainDeletions = (unused: readonly Domain[], now: number): readonl
     .filter(({ until }, i) => until < now || i >= limits.unusedDomainsMax)
     .map(({ id }) => ({ op: 'delete', kind: 'domain', id }));
 
-/** Records a challenge token, so that the proxies know it as the swarm's own. Others belong to applications with their own ACME client. */
+/** Records an ACME challenge token, so that the proxies respond to it. Unknown tokens belong to applications with their own ACME client. */
 export function challengeBegun(view: View, order: Order, token: string): readonly Change[] {
   const attempts = attemptsOf(view, order);
   if (!tokenForm.test(token)) throw new Error('the CA has sent an invalid token');

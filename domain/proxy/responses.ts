@@ -1,6 +1,6 @@
 /**
  * Interprets the HTTP probes of routed tasks. A task is silent if it accepts connections but does not respond to the probe.
- * A silent task must not replace one that works.
+ * A silent task must not replace a task that works. A probe result in the state `given` means that the task has responded.
  */
 import type { Service, Task } from '../model/objects.ts';
 import type { PortResponse, ResponseProbe } from '../model/sockets.ts';
@@ -24,6 +24,7 @@ const responseOf = (route: ServiceRoute, task: Task): PortResponse | undefined =
 const hasResponded = ({ service, name }: ServiceRoute): boolean =>
   service.respondingRoutes?.includes(name) === true;
 
+/** Returns the service's routes that send requests to its tasks. */
 export const nonRedirectRoutesOf = (service: Service): readonly ServiceRoute[] =>
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
@@ -49,8 +50,10 @@ export function probesOf(service: Service, task: Task): readonly ResponseProbe[]
 
 /**
  * Classifies a task that has not responded to the probe, or returns undefined if it has responded or is not probed.
- * `awaited` means that it may just be slow, and `overdue` that it has been silent for too long. `unchecked` means that it closes the
- * probe, or that its server is up and no version has ever responded. WebSocket servers do either by design.
+ * - `unchecked`: the task closes the probe's connection, or its server is up and no version of the service has ever responded.
+ *   WebSocket servers do either by design.
+ * - `overdue`: the task has been silent for too long.
+ * - `awaited`: the task may just be slow.
  */
 export function silenceOf(
   route: ServiceRoute,
@@ -76,7 +79,10 @@ const startsSilently = (route: ServiceRoute, task: Task): boolean =>
   isListening(route, task) &&
   !responds(route, task);
 
-/** Reports whether a starting task must respond before it gets requests, because its predecessors did, or its update waits for that. */
+/**
+ * Reports whether a starting, silent task must respond to the probe before it gets requests. That is required if earlier tasks have
+ * responded on this route, or if the task's update is waiting for the response (`awaitsResponse`).
+ */
 export const isUnproven = (route: ServiceRoute, task: Task): boolean =>
   startsSilently(route, task) && (hasResponded(route) || task.awaitsResponse === true);
 
@@ -98,8 +104,11 @@ export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: n
     (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= reprobeMs,
   );
   /**
-   * Reports whether a task of an older version may work. It does not if it is overdue, or if both tasks are `unchecked`. While it is
-   * probed again, its last result counts against it only if it closed the connection.
+   * Reports whether a task of an older version may work better than the silent new task. The cases, in order:
+   * - The old task has no probe result: true if any task has ever responded on this route.
+   * - The old task is being probed again, and did not close the last connection: true.
+   * - The old task is not `unchecked`: true unless it is overdue.
+   * - The old task is `unchecked`: true unless the new task is `unchecked` too.
    */
   const mayBeBetter = (old: Task): boolean => {
     const response = responseOf(route, old);

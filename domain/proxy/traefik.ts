@@ -8,9 +8,10 @@ import { textDigest } from '../orchestration/network/table-digest.ts';
 import { delimiters } from '../spec/url-path.ts';
 
 const challengeDir = '/.well-known/acme-challenge/';
+/** A regular expression for the path of an ACME challenge, which captures the token. */
 export const challengePath = '^/\\.well-known/acme-challenge/([A-Za-z0-9_-]{1,256})$';
 
-/** Responds to requests from inside the proxy's container with the version of the configuration that it has loaded. */
+/** An internal route on which Traefik reports the version of its loaded configuration, to requests from inside the proxy's container. */
 export const versionRoute = { host: 'version.natswarm.invalid', header: 'x-version' } as const;
 
 /** The most requests that may wait for a task of one route in one proxy. */
@@ -29,8 +30,9 @@ const reusingTransport = {
 const freshTransport = { maxIdleConnsPerHost: -1, forwardingTimeouts: { dialTimeout: '300ms' } };
 
 /**
- * Reports whether a task may speak HTTP/2. Its response can arrive before Traefik has noted that the request was sent. The retry
- * middleware then discards it, and the visitor gets an empty 200. So such routes have no retries, and wait in the connection attempt.
+ * Reports whether the route's tasks may speak HTTP/2. An HTTP/2 response can arrive before Traefik has noted that the request was sent.
+ * The retry middleware then discards the response, and the visitor gets an empty 200. So such routes have no retries. Their requests wait
+ * for a task through a long connection timeout instead.
  */
 const mayUseHttp2 = ({ scheme }: SiteRoute): boolean => scheme !== undefined;
 
@@ -50,7 +52,10 @@ function http2TransportOf(route: SiteRoute): object {
   };
 }
 
-/** Returns the backends to configure. A held HTTP/2 route gets only the first, because without retries it cannot try a second port. */
+/**
+ * Returns the backends to configure. A held HTTP/2 route gets only the first backend, because without retries it cannot try a second port.
+ * `guardedBackends` replaces `backends` on routes with options, so that an older proxy which ignores the options serves nothing.
+ */
 function backendsIn(route: SiteRoute): readonly string[] {
   const all = route.guardedBackends ?? route.backends;
   return mayUseHttp2(route) && route.isHeld ? all.slice(0, 1) : all;
@@ -94,7 +99,7 @@ interface Http {
   readonly serversTransports: Named;
 }
 
-/** What some applications take for a slash, and the parameters of a segment, which some drop. */
+/** Patterns for what some applications treat as a slash, and for a segment's `;parameters`, which some applications drop. */
 const slash = '(/|\\\\|%2f|%5c)';
 const parameters = '((;|%3b)[^/]*)?';
 
@@ -154,7 +159,11 @@ function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: S
 }
 
 /**
- * Adds a route's service, middlewares and routers to the configuration.
+ * Adds a route's service, middlewares and routers to `http`. A route gets up to four routers:
+ * - `NAME` serves HTTPS.
+ * - `NAME-acme` passes ACME challenges over HTTP to the application, for an unrestricted root route.
+ * - `NAME-plain` serves HTTP requests whose TLS a trusted load balancer has terminated.
+ * - `NAME-forwarded` serves HTTPS requests from a trusted load balancer, and applies the allowlist to the forwarded client address.
  * @param front the settings for load balancers in front of the proxy
  */
 function addRoute(http: Http, name: string, host: string, route: SiteRoute, front: FrontSettings) {

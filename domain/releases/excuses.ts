@@ -12,8 +12,9 @@ import { comparable, driftedIn, servicesOf } from './content.ts';
 import { historyOf, ranWell } from './history.ts';
 
 /*
- * A service is excused if a release does not change it, it was already short of replicas when the release began, and it has
- * no fewer now. Undoing the release would not help such a service, and would take a fix away from the others.
+ * Decides whether a release (a deploy or rollback) is to blame for a service's missing replicas. A service is "excused" if the release does
+ * not change the service, the service was already short of replicas when the release began, and it has lost no further replicas since.
+ * Undoing the release would not help such a service, and would take a fix away from the other services.
  * `well` is a count of working replicas. A release records it for each unchanged service when it begins (`countedAt`).
  */
 
@@ -88,13 +89,16 @@ export function wellCountOf(view: View, name: string, now: number): number {
   return service ? replicasIn(view, service, now).filter(isHealthyReplica).length : 0;
 }
 
-/** Reports whether a finished release has excused this service, and it has no fewer replicas now. No later release can have broken it. */
+/**
+ * Reports whether a finished release has excused this service, and the service has at least as many working replicas now as it had then.
+ * In that case no later release can have broken the service.
+ */
 export function staysExcused(view: View, { failure }: Release, name: string, now: number): boolean {
   const excused = failure?.isExcused && failure.services.find((one) => one.name === name);
   return excused !== undefined && wellCountOf(view, name, now) >= (excused.well ?? 0);
 }
 
-/** Returns the excused services of a finished release that had the same version in the last release that ran well before it. */
+/** Returns the names of a finished release's excused services that are unchanged since the last earlier release that ran well. */
 export function excusedAndUnchangedIn(view: View, release: Release): readonly string[] {
   const { stack, number, content, failure } = release;
   if (!failure?.isExcused) return [];

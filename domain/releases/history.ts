@@ -9,7 +9,7 @@ import type { View } from '../store/view.ts';
  * A failed release that was rolled back automatically is `undone`, and `returnsTo` is the release that is current again.
  */
 
-/** How many releases of one stack are retained, for how many removed stacks the history is retained, and for how long, ms. */
+/** Retention limits: releases per stack, removed stacks whose history is kept, and how long such a history is kept, in ms. */
 export const historyRetention = {
   releases: 10,
   removedStacks: 50,
@@ -17,11 +17,11 @@ export const historyRetention = {
 } as const;
 /** How long a release for which no client waits blocks the stack's other deploys, ms. */
 const detachedMs = 60_000;
-/** A client that waits for its release is recorded every `noted`, and counts as gone after `gone` without that, ms. */
+/** A waiting client's presence is stored in `attendedAt` every `noted` ms. The client counts as gone after `gone` ms without that. */
 export const attendanceMs = { noted: 10_000, gone: 30_000 } as const;
 /** The number of repeats that are retained, so that their clients can still read the outcome. */
 const repeatsRetained = 3;
-/** The number of unapplied releases that are retained. They have their own limit, so that mistyped tags push no version out. */
+/** The number of unapplied releases that are retained. They have their own limit, so that mistyped tags cannot evict real versions. */
 const unappliedRetained = 3;
 
 /** Returns all of the stack's releases, including repeats, in the order of their submission. */
@@ -43,7 +43,8 @@ export const fetchingOf = (view: View, stack: string): Release | undefined =>
 
 /**
  * Reports whether a rollback may return to the release.
- * One that has failed only for excused services (see excuses.ts) may still have proven its own changes.
+ * A release that has failed only because of "excused" services, which were already broken before (excuses.ts), also counts, unless its own
+ * changes are unproven.
  */
 export const isGood = ({ outcome, failure }: Release): boolean =>
   outcome === 'succeeded' ||
@@ -70,6 +71,7 @@ export function predecessorOf(view: View, { id, stack, restores }: Release): Rel
     : earlier.find(({ number }) => number === restores);
 }
 
+/** Returns the release that has been applied and is still running, if there is one. */
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ work }) => work);
 
@@ -87,9 +89,10 @@ export function blockingReleaseOf(view: View, stack: string, now: number): Relea
 export const queueOf = (view: View, stack: string, now: number): NonNullable<Release['queue']> =>
   (releasesOf(view, stack).at(-1)?.queue ?? []).filter(({ until }) => until > now);
 
+/** Returns the release's stated author, or else the sender of its command, or ''. */
 export const authorOf = ({ author, sender }: Release): string => author ?? sender ?? '';
 
-/** Deletes the oldest releases beyond the limit, but never one that a rollback may need. */
+/** Returns the deletions of the oldest releases beyond the limits. A release that a rollback may need is never deleted. */
 export function trimHistory(view: View, stack: string): readonly Change[] {
   const history = historyOf(view, stack);
   const needed = [

@@ -46,6 +46,7 @@ export function impactLines(
   });
 }
 
+/** Returns the service's state and text, or undefined if the service needs no running task. */
 function serviceEntry(
   view: View,
   service: Service,
@@ -74,7 +75,10 @@ function serviceEntry(
   return { state: TaskReason === 'restart-loop' ? 'looping' : 'running', text };
 }
 
-/** Reports whether a task runs a version that the release was to replace. */
+/**
+ * Reports whether a task runs a version that the release was to replace. `hasServiceSpec` means that the task matches the service's
+ * current spec, ignoring placement and registry credentials. `release.restores` is set if the release is itself a rollback.
+ */
 function isPrevious(service: Service, task: Task, release: Release): boolean {
   // The services do not have the specs of a release that was rolled back, or never applied.
   if (release.undone || release.isUnapplied) return false;

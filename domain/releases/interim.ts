@@ -2,9 +2,10 @@
  * Handles the "interim": the time in which a release (a deploy or rollback) fetches its images, and others may still change the stack.
  * For each service, `base` is its spec when the fetch began, `planned` the release's spec, and `present` its spec now. The rules:
  *
- * 1. A change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
+ * 1. Another user's change survives if the release leaves that field, service, secret or config alone. Otherwise the release wins.
  * 2. The automatic rollback of an earlier release or update is not such a change: it must not undo a part of this release.
- * 3. A release needs the jobs that it runs, and whatever they or its changed services depend on. It recreates those if they were removed.
+ * 3. A release needs the services that it changes, the jobs that it runs, and all their dependencies. If somebody has removed a needed
+ *    service, the release creates that service again.
  */
 import { imageOfService } from '../orchestration/images/in-use.ts';
 import { withImageOf } from '../orchestration/images/with-image.ts';
@@ -92,7 +93,7 @@ export class Interim {
   keepsService(name: string): boolean {
     const { base, planned, present, fallbacks } = this.#versionsOf(name);
     if (this.#baseline === undefined || fallbacks.length > 0) return false;
-    // If the release creates or removes the service, it wins. A service that it has never known was created by somebody else.
+    // If the release creates or removes the service, the release wins. If both specs are undefined, somebody else has created the service.
     if (base === undefined || planned === undefined) return base === planned;
     // Somebody has removed the service. It stays removed unless the release needs it (rule 3).
     if (present === undefined) return !this.#neededSpecs().has(planned);
@@ -105,7 +106,8 @@ export class Interim {
     const { base, planned, present, fallbacks: all } = this.#versionsOf(wanted.Name);
     if (!base || !planned || !present || sameData(base, present)) return wanted;
     const fallbacks = all.flatMap(({ spec }) => spec ?? []);
-    // The present image survives if the release does not change the image, and somebody has, other than by an automatic rollback.
+    // The present image survives if the release leaves the image alone, and somebody else has changed it. An automatic rollback does not
+    // count as such a change.
     const keepsImage =
       hasSameImage(base, planned) &&
       ![base, ...fallbacks].some((one) => hasSameImage(one, present));

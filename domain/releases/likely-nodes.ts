@@ -1,4 +1,8 @@
-/** Decides which images a release fetches before it changes anything, and on which nodes. */
+/**
+ * Decides which images a release fetches before it changes anything, and on which nodes. The result for a service is a `ServiceNodes`:
+ * `nodeIds` are the nodes that fetch the image, and `needed` is how many of those nodes suffice. `hosts` is a scratch copy of the nodes'
+ * load, for simulated placements. A task has "affinity" if volumes or another service tie the task to particular nodes.
+ */
 import { imageIdentity } from '../orchestration/images/in-use.ts';
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Service, Task } from '../model/objects.ts';
@@ -105,7 +109,11 @@ function nodesThatCouldRun(view: View, task: Task, now: number): ReadonlySet<str
   return new Set(suitable.map(({ node }) => node.id));
 }
 
-/** Simulates the placement of the new tasks, and returns their nodes. They stay in `hosts`, so that the next service sees their load. */
+/**
+ * Simulates the placement of the service's new tasks, and returns the nodes that should fetch the image. These are the nodes that run the
+ * service now (`present`), that have run the same image before (`earlier`), and that the scheduler would choose (`picked`).
+ * Modifies `hosts`: the old tasks' load is replaced by the new tasks' load, so that the next service's simulation sees it.
+ */
 function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number): ServiceNodes {
   const tasks = [...view.tasksOfService(service.id)];
   const running = runningTasksOf(view, service.id);

@@ -79,6 +79,10 @@ function mergeList(all: Versions<unknown>, keyOf: KeyOf): unknown {
   return merged.length > 0 ? merged : undefined;
 }
 
+/**
+ * Merges one field, recursively. If nobody else has changed the field, the release's value is used. Otherwise the lists in `itemKeys` are
+ * merged by item, objects by field, and anything else as one value. `sides` are the two competing values.
+ */
 function mergeField(all: Versions<unknown>, name: string): unknown {
   if (!isChanged(all)) return all.wanted;
   const sides = [all.wanted, all.present];
@@ -92,5 +96,6 @@ function mergeField(all: Versions<unknown>, name: string): unknown {
   return merged.length > 0 || sides.every(isRecord) ? Object.fromEntries(merged) : undefined;
 }
 
+/** Returns the release's spec, plus the changes that others have made to fields which the release leaves alone. */
 export const mergeSpec = (all: Versions<ServiceSpec>): ServiceSpec =>
   mergeField(all, '') as ServiceSpec;

@@ -1,6 +1,7 @@
 /*
- * Finds the images that cannot be fetched first, because the release itself starts their registry. Nothing then protects the
- * old tasks from a wrong tag, so a service counts as that registry only on good evidence.
+ * A release normally fetches new images before it changes anything, so that a wrong tag cannot stop the old tasks. This file finds the
+ * images that cannot be fetched first, because the release itself starts their registry. Those images lose that protection, so a service
+ * counts as their registry only on good evidence.
  */
 import { isJob } from '../model/mode.ts';
 import { nodeNameOf, nodeNames } from '../model/node-names.ts';
@@ -56,7 +57,7 @@ const runsRegistryImage = ({ TaskTemplate }: ServiceSpec): boolean =>
 function serves(view: View, spec: ServiceSpec, address: Address, isAwaited: boolean): boolean {
   if (routeTo(view, spec, address)) return true;
   const isLikely = isAwaited || runsRegistryImage(spec);
-  // Any other name may or may not lead to a node. Without a port, it is usually that of a public registry.
+  // A host that is not a known node name may or may not resolve to a node. Without a port, such a host is usually a public registry.
   const mayBeTarget = (isLikely && address.port !== undefined) || isNodeHost(view, address.host);
   const isOnHost = spec.TaskTemplate.Networks?.some(({ Target }) => Target === 'host') === true;
   return mayBeTarget && (publishes(spec, address) || (isOnHost && isLikely));

@@ -22,7 +22,8 @@ const dependenciesIn = (labels: Labels, view: View): readonly Dependency[] =>
 
 /** Yields the services after which a task starts. */
 function* dependenciesOf(task: Task, view: View): Generator<Dependency> {
-  // A name counts only if both the task and its service still have it. Removing it from the label replaces no task, but must end the wait.
+  // A name counts only if it is both in the task's copy of the label and in the service's current label. Removing a name from the label
+  // does not replace the task, but must end the task's wait.
   const taskService = view.service(task.serviceId);
   const present = startsAfter(taskService?.spec.Labels ?? task.serviceLabels);
   const direct = dependenciesIn(task.serviceLabels, view).filter(([name]) =>
@@ -31,7 +32,7 @@ function* dependenciesOf(task: Task, view: View): Generator<Dependency> {
   const isRestart = task.replaces !== undefined && !task.byUpdate;
   const indirect = taskService && !isRestart ? restoredBehindJobs(taskService, direct, view) : [];
   for (const [name, service] of [...direct, ...indirect]) {
-    // Members of one replicated database never wait for each other, because one is needed most while another is down.
+    // Members of the same replicated database never wait for each other, because a member is needed most while another member is down.
     const isPeer =
       isMemberSpec(taskService?.spec) && quorumOf(service?.spec) === quorumOf(taskService?.spec);
     if (!isPeer) yield [name, service];
@@ -39,8 +40,9 @@ function* dependenciesOf(task: Task, view: View): Generator<Dependency> {
 }
 
 /**
- * Returns the dependencies of finished jobs that the service's rollback has restored too. A rollback does not run a job again, so the job
- * cannot keep the order itself. Other dependencies of a job are left out, because the service may work without them.
+ * Returns the indirect dependencies that the task must wait for during a rollback: services that its jobs start after, and that the same
+ * rollback has restored. Example: `web` starts after the job `migrate`, which starts after `db`. A rollback does not run `migrate` again,
+ * so `web` has to wait for `db` directly. A job's other dependencies are left out, because the task's service may work without them.
  */
 function restoredBehindJobs(
   taskService: Service,
@@ -67,7 +69,7 @@ function restoredBehindJobs(
 const rollbackStartOf = ({ updateStatus }: Service): number | undefined =>
   updateStatus?.state.startsWith('rollback') ? updateStatus.startedAt : undefined;
 
-/** Returns a message about a service that must run before the task and does not, or undefined if there is none. */
+/** Returns a "waiting for …" message about the first dependency that is not ready, or undefined if the task may start. */
 export function awaitedBy(task: Task, view: View): string | undefined {
   for (const [name, service] of dependenciesOf(task, view)) {
     if (service === undefined) return `waiting for service ${name}, which does not exist`;

@@ -20,28 +20,39 @@ import {
 } from './reservation.ts';
 import { startedBefore } from './start-order.ts';
 
-/**
- * Resources of a node that are kept for a replica that cannot move, while its task is replaced or a rollback may need them
- * (`reservation.ts`). They are "kept against" the tasks that may not take them.
+/*
+ * Stops the scheduler from giving away the resources of a replica that cannot move to another node, such as a replica with a local volume.
+ * The resources stay reserved while the replica's task is replaced, and while a rollback may need them (rules in `reservation.ts`).
+ *
+ * - "Needs" are amounts of resources, such as CPU and memory.
+ * - A "reservation" is what a replica had on its node, and would need to return there. Its next task stores that as `oldReservation`.
+ * - A "keeper" is a task whose replica may have a reservation. Keepers are only candidates, indexed by node.
+ * - A "vacancy" is a reservation that one pass of the scheduler has found to be in force. Vacancies are computed from the keepers.
+ * - The "occupant" is the replica's task that holds resources on the node now. The node's free capacity already excludes those resources,
+ *   so only the remainder of the vacancy, its "unused" part, has to be subtracted.
+ * - A vacancy is "kept against" the waiting tasks that may not take its resources.
  */
+
+/** One replica's reservation on one node, as a pass of the scheduler enforces it. */
 interface Vacancy {
   /** The replica's present task. */
   readonly task: Task;
-  /** The highest priority that may not take them. */
+  /** Waiting tasks with this priority or a lower priority may not take the resources. */
   readonly against: number;
+  /** When the replica last ran on the node, ms. */
   readonly since: number;
   readonly needs: Needs;
-  /** The replica's task that still or already uses a part of them. */
+  /** The replica's old or new task, if that task currently uses a part of the reserved resources. */
   readonly occupant: Task | undefined;
-  /** IDs of the services that must run before it. */
+  /** IDs of the services that must run before the replica can start (`natswarm.start-after`). */
   readonly awaited: ReadonlySet<string>;
   /** The node is too full for the replica's present task, but other tasks are expected to free the capacity soon. */
   readonly isOverdrawn?: true;
 }
 
 /**
- * The tasks that may keep a reservation, by its node. It follows the log, so that a pass need not search for them. A pass also sees the
- * decisions that are committed together with it, so the replica of such a task may have another one by then.
+ * An index of the keepers by node ID, so that a scheduler pass need not search all tasks. The index follows the committed state log.
+ * A pass also sees decisions that are not committed yet, so a keeper's replica may already have a newer task when the pass reads the index.
  */
 export class Keepers {
   readonly #byNode = new Map<string, Map<string, Task>>();
@@ -54,6 +65,7 @@ export class Keepers {
     return this.#byNode.get(nodeId);
   }
 
+  /** Updates the index for one created, changed or deleted task. */
   observe(before: Task | undefined, after: Task | undefined): void {
     const [from, to] = [before && reservedNodeOf(before), after && reservedNodeOf(after)];
     if (before && from) {
@@ -81,6 +93,7 @@ function reservedNodeOf(task: Task): string | undefined {
     const awaitsReplacement = slot > 0 && run === undefined;
     return awaitsReplacement ? assigned : undefined;
   }
+  // An unassigned replacement keeps the reservation on its predecessor's node. A task without `oldReservation` keeps nothing.
   if (old === undefined || nodeId === '') return old?.nodeId || undefined;
   // After an update has lowered the reservation, the difference is kept for a rollback.
   const needsLessNow = !isEmpty(excessOver(old.needs, loadOf(task).needs));
@@ -116,7 +129,10 @@ function whileReserved<T>(
   return result;
 }
 
-/** The reservations that one pass of the scheduler keeps. Those of a node are looked up when a task first considers it. */
+/**
+ * The vacancies of one scheduler pass. A node's vacancies are computed and cached when a task first considers that node.
+ * The query methods and the filters also update `hasRefused` and `endsAt`, which tell the scheduler when another pass is needed.
+ */
 export class Vacancies {
   /** Whether a reservation has kept a task from a node, so that the end of that reservation calls for another pass. */
   hasRefused = false;
@@ -132,12 +148,12 @@ export class Vacancies {
     [this.#view, this.#now, this.#keepers] = [view, now, keepers];
   }
 
-  /** Reports whether the task's replica keeps a reservation on this host. */
+  /** Reports whether the task with this ID is the present task of a replica that has a vacancy on this host. */
   has(id: string, host: LoadedNode): boolean {
     return this.#vacanciesOn(host).some(({ task }) => task.id === id);
   }
 
-  /** Records that this pass has assigned the task. What it does not need of its reservation stays kept until the next pass. */
+  /** Makes a task that this pass has assigned the occupant of its replica's vacancy. The unused part stays reserved until the next pass. */
   fill(task: Task, nodeId: string): void {
     const all = this.#byNode.get(nodeId);
     const filled = (one: Vacancy): Vacancy =>
@@ -150,7 +166,7 @@ export class Vacancies {
     return this.#filters(task, (host) => this.#reservedAgainst(host, task));
   }
 
-  /** Returns filters that refuse the nodes on which the task would take anything that is kept for another replica, even if it may. */
+  /** A stricter `filtersFor`: protects the vacancies of all other replicas, including vacancies that this task is allowed to take. */
   sparingFiltersFor(task: Task): readonly Filter[] {
     return this.#filters(task, (host) => this.#ofOthers(host, task));
   }
@@ -190,8 +206,12 @@ export class Vacancies {
   }
 
   /**
-   * Returns what is kept against the waiting task. A replica also yields what its new spec does not need to others that are being
-   * replaced, and to the services after which it starts. Otherwise, those that exchange resources would wait for each other forever.
+   * Returns the other replicas' vacancies that the waiting task must leave free. A vacancy does not bind a task whose priority is above
+   * `against`. A replica "yields" the part of its vacancy that its new spec does not need in any of these cases:
+   * - The waiting task has a vacancy on this node too. Otherwise two replicas that exchange resources would wait for each other forever.
+   * - The replica starts after the waiting task's service, so these two would also wait for each other forever.
+   * - The waiting task is part of an update, or is newer than the update that freed the resources (`mayUseFreed`). This case does not apply
+   *   while another replica on the node waits for more resources than it had before (`isContested`).
    */
   #reservedAgainst(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     const priority = priorityOf(waiting.serviceLabels);
@@ -210,7 +230,10 @@ export class Vacancies {
     });
   }
 
-  /** Reports whether an update has stopped the replica, which needs more than it had. It cannot move, so it gets freed capacity first. */
+  /**
+   * Reports whether an update has stopped the replica, and the new task waits for more resources than the replica had. Such a replica
+   * cannot move, so it gets freed capacity first, for a limited time. If the result is true, `endsAt` is lowered to the end of that time.
+   */
   #awaitsGrowth({ task, needs }: Vacancy): boolean {
     const until = capacityExpectedUntil(task);
     if (!isWaiting(task) || until <= this.#now || isEmpty(excessOver(loadOf(task).needs, needs)))
@@ -231,9 +254,9 @@ export class Vacancies {
   }
 
   /**
-   * Returns the reservations that the node can honour. It may be too full for the present tasks of some replicas, for example after a
-   * preemption. Keeping their reservations would block tasks and help nobody, so they are left out, unless capacity is expected. Among
-   * equals, the replica that has run there last comes first.
+   * Returns the vacancies that the node can honour. The node may be too full for the present tasks of some replicas, for example after a
+   * preemption. Their vacancies would block other tasks and help nobody, so they are left out, unless capacity is expected soon.
+   * Higher priorities are served first, and among equal priorities the replica that has run on the node most recently.
    */
   #honouredVacancies(
     { node, capacity }: LoadedNode,
@@ -262,7 +285,14 @@ export class Vacancies {
     return granted;
   }
 
-  /** Returns what the replica of this task keeps on the node now, judged by its newest task, or undefined if it keeps nothing. */
+  /**
+   * Returns the vacancy of the keeper's replica on this node, judged by the replica's newest task. May lower `endsAt`.
+   * Returns undefined in these cases:
+   * - the service or the replica is gone, or the newest task keeps no reservation on this node;
+   * - the replica is not between two tasks, and a rollback is no longer expected;
+   * - the reservation is empty;
+   * - nothing ties the replica to this node, or its constraints exclude the node.
+   */
   #vacancyOf(keeper: Task, nodeId: string): Vacancy | undefined {
     const view = this.#view;
     const service = view.service(keeper.serviceId);

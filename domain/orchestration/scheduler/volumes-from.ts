@@ -18,12 +18,13 @@ import { type Filter, onNode } from './filter.ts';
  * A task may mount the anonymous volumes of other services, its sources. Only a source's node knows the `VOLUME`s of its image:
  *
  * 1. The task waits until the newest task in the source's first slot has started, and has reported its volumes.
- * 2. It runs on the recorded home of these volumes, to which its claims pin it (domain/orchestration/volume-placement/claims.ts). The source's task may
- *    have exited long before a move, so its node counts only for volumes that have no record.
- * 3. If the source has no such volumes, the task only prefers its node, where bind mounts have the same files.
- * 4. A task of a global service cannot choose, and has no claims. It mounts the volumes that are on its own node.
+ * 2. The task runs on the recorded home of these volumes (../volume-placement/claims.ts pins it there). The source's task may have exited
+ *    long before the volumes were moved, so the node of the source's task counts only for volumes that have no record.
+ * 3. If the source has no anonymous volumes, the task only prefers the source's node, where bind mounts have the same files.
+ * 4. A global service's task cannot choose its node, and is not pinned to volumes. It mounts only the volumes that are on its node.
  */
 
+/** The result for the scheduler: filters that a node must pass, filters that a node should pass, and the mounts to add to the task. */
 export interface VolumesFrom {
   readonly required: readonly Filter[];
   readonly preferred: readonly Filter[];

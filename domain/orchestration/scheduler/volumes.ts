@@ -13,10 +13,11 @@ interface VolumeUser {
   readonly isReadOnly: boolean;
 }
 
+/** Returns the task's mounts of CSI volumes, which Docker calls cluster volumes. */
 export const clusterMounts = ({ spec }: Pick<Task, 'spec'>): readonly Mount[] =>
   (spec.ContainerSpec.Mounts ?? []).filter(({ Type }) => Type === 'cluster');
 
-/** Chooses CSI volumes for tasks. What a pass of the scheduler has assigned counts as used. */
+/** Chooses CSI volumes for tasks during one scheduler pass. Volumes that the pass has already assigned with `take` count as used. */
 export class Volumes {
   readonly #view: View;
   readonly #users = new Map<string, VolumeUser[]>();
@@ -59,6 +60,7 @@ export class Volumes {
     return 'they need several volumes at once';
   }
 
+  /** Returns a "did you mean" hint for a volume name that does not exist, or ''. */
   #similar(source: string): string {
     // the comparison of two long names takes a while
     if (source.length > limits.descriptionNameMax) return '';
@@ -96,6 +98,7 @@ export class Volumes {
     return [...this.#view.where('volume', index, key)];
   }
 
+  /** Returns the volume's users. The list is cached for this pass, and `take` appends to it. */
   #usersOf(id: string): VolumeUser[] {
     const known = this.#users.get(id);
     if (known !== undefined) return known;
@@ -135,7 +138,7 @@ function unreachableText({ id, description }: Node, { spec: { Driver } }: Cluste
     : `cannot be reached from node ${name}`;
 }
 
-/** Reports whether a node's topology has all segments of one of the volume's. A plugin without topologies reaches everything. */
+/** Reports whether a node's topology (`place`) has all segments of one of the volume's topologies. A missing topology matches all. */
 const isWithin = (
   place: Topology | undefined,
   accessible: readonly Topology[] | undefined,

@@ -1,6 +1,7 @@
 /**
- * A bus client is a stored object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own
- * certificate and the permissions that it was created with. Consumers and actors belong to the service, and outlive its tasks.
+ * Resolves the identity and permissions of bus clients: applications that connect to the swarm's NATS bus. A bus client is either a stored
+ * `client` object, or a service with the label `natswarm.client.allow`. Each task of such a service has its own certificate, and keeps the
+ * permissions that the label had when the task was created. Consumers and actors belong to the service, and outlive its tasks.
  */
 import { isDown, isLostWith, isNewlyLost } from '../../model/node-state.ts';
 import type { Client } from '../../model/client.ts';
@@ -52,6 +53,7 @@ export function ownerOf(view: View, id: string): Client | undefined {
   return asClient(service, service.spec.Labels) ?? taskClientsOf(view, id)[0];
 }
 
+/** Returns the stored clients, and one client for each service that has the client label or still has tasks with bus access. */
 export function allClients(view: View): readonly Client[] {
   const serviceIds = new Set([
     ...Array.from(view.where('service', 'client', 'client'), ({ id }) => id),
@@ -60,6 +62,7 @@ export function allClients(view: View): readonly Client[] {
   return [...view.list('client'), ...[...serviceIds].flatMap((id) => ownerOf(view, id) ?? [])];
 }
 
+/** Reports whether any stored client exists, or any service or task with the client label. */
 export function hasClients(view: View): boolean {
   // The index `client` has a single key, under which it lists all services or tasks with the client label.
   const [service] = view.where('service', 'client', 'client');
@@ -69,7 +72,7 @@ export function hasClients(view: View): boolean {
 
 /**
  * Returns the clients that may have sent a command, or undefined if the sender is not a client. A command names only the service,
- * not the task, so a decision must hold for all of them.
+ * not the task, so a permission check must pass for every returned client.
  */
 export function sendersOf(view: View, sender: string | undefined): readonly Client[] | undefined {
   const name = /^client (.+)/.exec(sender?.toLowerCase() ?? '')?.[1];
@@ -93,6 +96,7 @@ export const revokedBy = (view: View, applied: readonly Applied[]): readonly str
     return [...tasksLostBy(view, change)].filter(isLiveClient).map((task) => task.id);
   });
 
+/** Returns the tasks that lose bus access because this change removes their service, or ends their grace period on a down node. */
 function tasksLostBy(view: View, { kind, id, before, after }: Applied): Iterable<Task> {
   if (kind === 'service' && after === undefined) return view.tasksOfService(id);
   if (kind !== 'node' || !isDown(after)) return [];

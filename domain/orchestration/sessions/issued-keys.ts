@@ -7,8 +7,8 @@ import type { IssuedKey } from '../../model/issued-key.ts';
 import type { Node } from '../../model/objects.ts';
 
 /**
- * Returns the keys that were issued to a node. Earlier versions recorded none, so the key in the node's description is valid until
- * the node has used another one.
+ * Returns the keys that were issued to a node. Earlier natswarm versions recorded no keys. For a node without recorded keys, the key in
+ * the node's description is valid until the node has used another key.
  */
 export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'description'>) {
   const reportedKey = description?.tls?.publicKey;
@@ -16,11 +16,14 @@ export function issuedKeys({ keys, description }: Pick<Node, 'keys' | 'descripti
   return [{ key: reportedKey, seenAt: 0, isTold: true }] satisfies readonly IssuedKey[];
 }
 
-/** Reports whether no key was recorded when it was issued. At most one that the node reported to an earlier version is known. */
+/** Reports whether the swarm never recorded issuing a key to this node, and knows at most the key from the node's own description. */
 export const isKeyUnknown = (node: Pick<Node, 'keys' | 'description'>): boolean =>
   issuedKeys(node).every(({ isTold }) => isTold === true);
 
-/** Returns the node fields that preserve a key reported to an earlier version, before a hello replaces the description with it. */
+/**
+ * Returns a patch that copies the key from the node's description into `keys`, if the node has no recorded keys.
+ * Without the patch, that key would be lost when the node reports a new description.
+ */
 export const preservedKeyFields = (node: Pick<Node, 'keys' | 'description'>) => {
   const keys = issuedKeys(node);
   return node.keys === undefined && keys.length > 0 ? { keys } : {};
@@ -98,6 +101,7 @@ export function refuseSupersededKey(node: Node, key: string): void {
   throw new Fault('AlreadyExists', `node ${node.id} is in the cluster with another key`);
 }
 
+/** Returns the error for a rejoin with an unknown node or key. */
 export const unknownKey = (): Fault =>
   new Fault(
     'PermissionDenied',

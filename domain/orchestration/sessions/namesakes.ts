@@ -4,13 +4,14 @@ import type { Reason } from '../../model/reason.ts';
 import { type Change, patchNode } from '../../store/changes.ts';
 import type { View } from '../../store/view.ts';
 
-// Resolves conflicts between "namesakes": nodes that report the same hostname or address. One of them owns the name, and the others
-// list it in `Node.borrowed`.
+// Resolves conflicts between "namesakes": nodes that report the same hostname or address. "Name" means either of these two values.
+// One node, the "holder", owns the name. The other nodes list the name's kind (hostname or address) in `Node.borrowed`.
 
 /**
- * Returns the changes, extended by updates of name ownership. The first node with a name keeps it, and constraints do not
- * match others by it, so no node gets tasks meant for another one by taking its name. A node that is down loses its names to one that
- * joins, which needs a join token, but not to existing nodes. The names of a removed node go to the oldest other node with them.
+ * Returns the changes, extended by updates of name ownership. The rules:
+ * - The first node with a name owns the name. Constraints match only the owner, so a node cannot attract tasks by copying a name.
+ * - A node that is down loses its names to a newly joined node, because joining needs a join token. Existing nodes cannot take them.
+ * - When the owner is removed or reports another name, the name goes to the oldest other node that reports it.
  */
 export function withNamesakes(view: View, changes: readonly Change[]): readonly Change[] {
   if (!changes.some(({ kind }) => kind === 'node')) return changes;
@@ -81,6 +82,7 @@ class NameOwners {
     return undefined;
   }
 
+  /** Returns a patch for each node whose `borrowed` list has changed. */
   changes(): readonly Change[] {
     return [...this.#borrowed].flatMap(([id, borrowed]) => {
       const before = this.#view.node(id)?.borrowed ?? [];

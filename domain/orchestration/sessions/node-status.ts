@@ -15,6 +15,9 @@ import { heldUntil, flapCooldownMs, withOutage } from './outages.ts';
 
 // The changes to a stored node when it connects, stops, or misses heartbeats. A "hello" is the message that opens an agent's session.
 // A node that is down keeps its tasks until `heldUntil`; after that it is "given up", and its tasks may be replaced.
+// `Node.absence` records why and since when a node is down. Its `until` is how long the node keeps all tasks regardless of their labels,
+// and its `graceFrom` is when the tasks' own grace periods begin. In a "mass failure", half of the nodes or more fall silent together.
+// Those nodes are given up one by one, so each node waits for its turn.
 
 /** Handles a node's hello: marks the node as ready and stores its description. Returns no change if nothing is new. */
 export function nodeReady(
@@ -40,7 +43,7 @@ export function nodeReady(
 const heardFields = ({ isUnheard }: Node, now: number): object =>
   isUnheard ? { isUnheard: undefined, heardAt: now } : {};
 
-/** Returns the fields that store a description, or none if it is unchanged. It is large, and goes to the disks of all managers. */
+/** Returns the fields that store a description, or `{}` if it is unchanged. A description is large, and every manager stores it. */
 export const descriptionFields = (node: Node, description: NodeDescription) =>
   sameJson(node.description, description) ? {} : { ...preservedKeyFields(node), description };
 
@@ -59,7 +62,7 @@ function descriptionChanges(
   return Object.keys(fields).length === 0 ? [] : [patchNode(node.id, fields)];
 }
 
-/** Applies a node's description that was delayed after its hello. */
+/** Stores a description that the node has sent separately, after its hello. */
 export function nodeDescribed(
   view: View,
   nodeId: string,
@@ -115,7 +118,10 @@ export const absentFields = (absence: Absence, heldUntil: number | undefined) =>
 });
 
 /**
- * Declares silent nodes down, and records how long each keeps its tasks at least. A planned stop does not count as an outage.
+ * Declares nodes down that have missed their heartbeats, and records the earliest time at which each node may lose its tasks.
+ * - A node whose daemon was stopped on purpose keeps its tasks for the stop's grace period. That does not count as an outage.
+ * - Any other node gets an entry in `outages`, and an eviction time: now, or later in a mass failure. A node that has no tasks, or was
+ *   already given up, gets no eviction time.
  * @param isSilent whether another node, which is not down yet, has missed heartbeats, too
  * @param silentMs how long the leader has waited for a node's heartbeat
  */
@@ -129,7 +135,7 @@ export function nodesSilent(
   const nodes = nodeIds
     .map((id) => view.node(id))
     .filter((node): node is Node => node !== undefined && !isDeclaredSilent(node));
-  /** Returns the fields that keep the node's tasks in place. `until` is their earliest eviction, or undefined if none are kept. */
+  /** Returns the fields that keep the node's tasks in place. `until` is the earliest eviction, or undefined if no task is kept. */
   const holdFields = (node: Node, reason: Absence['reason'], until: number | undefined) => {
     const before = absenceOf(node);
     // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
@@ -177,6 +183,7 @@ export function nodesSilent(
 const isDeclaredSilent = ({ status, engineAwaySince }: Node): boolean =>
   status.state === 'down' && engineAwaySince === undefined;
 
+/** Reports whether the node has a task that has not reached a terminal state. */
 export const hasTasks = (view: View, nodeId: string): boolean => {
   for (const { status } of view.tasksOfNode(nodeId)) if (!isTerminal(status.state)) return true;
   return false;

@@ -46,7 +46,7 @@ export class Outbox {
   /** How many tasks of the full set have not been sent yet. */
   #fullSetRemaining: number;
   #isSendingFullSet = true;
-  /** Tasks sent in this session, with the keys of their templates, or '' for none. */
+  /** Maps the ID of each task sent in this session to its template's key. The key is '' for a task that was sent only as ended. */
   readonly #sent = new Map<string, string>();
   /** How many of the sent tasks use each template. The node drops unused ones. */
   readonly #templateUseCounts = new Map<string, number>();
@@ -65,7 +65,7 @@ export class Outbox {
     for (const id of ids) this.#waiting.add(id);
   }
 
-  /** Builds the next message, or returns undefined if there is nothing to send. The full set is sent even if it is empty. */
+  /** Builds the next message and dequeues its tasks. Returns undefined if there is nothing to send. An empty full set is still sent. */
   next(): { readonly part: AssignmentPart; readonly bytes: number } | undefined {
     const draft = new Draft();
     const full = this.#isSendingFullSet;

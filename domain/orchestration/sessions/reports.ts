@@ -14,9 +14,12 @@ export interface Reported {
 }
 
 /**
- * Applies status reports of one node. It drops states that do not advance, because reports can arrive twice or late, and tasks that are
- * unknown, because they were deleted, or belong to other nodes. The rest is applied: if the whole report were refused, the node
- * would repeat it forever.
+ * Returns the changes for one node's task status reports. These updates are dropped:
+ * - updates of unknown tasks, which have been deleted;
+ * - updates of tasks that belong to other nodes;
+ * - updates with nothing new, because reports can arrive twice or late.
+ *
+ * The other updates are still applied: if the whole report were refused, the node would repeat the report forever.
  */
 export function taskReports(
   view: View,
@@ -64,7 +67,7 @@ function isEndInOutage(view: View, task: Task, status: TaskStatus, now: number):
   );
 }
 
-/** Removes a container ID that another node has reported first, since containers are found by it. */
+/** Drops the status's `container` if another node has already reported that container ID, because containers are looked up by ID. */
 function withoutForeignContainer(view: View, nodeId: string, status: TaskStatus): TaskStatus {
   const id = shortIdOf(status.container?.id);
   const holders = id === undefined ? [] : [...view.where('task', 'container', id)];
@@ -78,7 +81,7 @@ const advancesState = (task: Task, status: TaskStatus): boolean =>
   !isTerminal(task.status.state) &&
   isAdvance(task.status.state, status.state);
 
-/** Reports whether a status is new progress of a long preparation. Each costs a log record, so their rate is limited for readers. */
+/** Reports whether a status has a new progress text (in `err`) for a preparing task. Each text costs a log record, so this is throttled. */
 const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
   status.state === 'preparing' &&
   task.status.state === 'preparing' &&

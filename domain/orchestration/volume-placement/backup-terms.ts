@@ -18,7 +18,7 @@ import { copyOn } from './copies.ts';
 import { directoriesIn, directoryNamesOf, pathOfDirectory } from './directories.ts';
 import { mountsOf } from './mounts.ts';
 
-/** Returns the volume's backup jobs: at most a user's own job, and the one that recovery manages while the former has no schedule. */
+/** Returns the volume's backup jobs, at most two: a user's own job, and a job that natswarm manages while the user's has no schedule. */
 export const backupJobsOf = (view: View, volume: string): readonly Service[] => [
   ...view.where('service', 'backup', volume),
 ];
@@ -52,8 +52,9 @@ export function lastBackupOf(home: Home): number | undefined {
 }
 
 /**
- * Returns the paths inside a tracked directory that are tracked separately or excluded, relative to it: those that its services' labels
- * list, and those with a record of their own on this node. Returns undefined for a volume, or a directory that no service lists.
+ * Returns the subpaths of a tracked directory that are tracked separately or excluded, such as `/cache` for `/srv/app/cache` in `/srv/app`.
+ * A subpath counts if a service that uses the directory lists the subpath in `natswarm.directories`, or if the subpath has its own record
+ * on this node. Returns undefined for a volume, and for a directory that no service lists.
  */
 function listedInside(view: View, home: Home, nodeId: string): readonly string[] | undefined {
   const dir = pathOfDirectory(home.id);
@@ -80,6 +81,7 @@ function listedInside(view: View, home: Home, nodeId: string): readonly string[]
 const mayBeCache = ({ id, anonymousOf }: Home): boolean =>
   anonymousOf !== undefined && dataKindOf(anonymousPathOf(id)) === 'data';
 
+/** Returns the terms under which this backup task saves the volume's copy on this node. */
 export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string): BackupTerms {
   const { dataId, isChosen = false } = copyOn(home, nodeId) ?? {};
   const repository = repositoryOf(view, task);
@@ -89,7 +91,8 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
     !startsNewHistory &&
     home.lastBackupAt !== undefined &&
     (home.backup?.repository ?? repository) === repository;
-  // The last backup was of this data, so it continues the newest history. `isChosen` data was restored or imported by a user.
+  // The last backup was of this data, so the new backup may continue the newest history. `isChosen` marks data that a user has restored
+  // or imported, which does not inherit a history.
   const mayInherit = isRepositoryUsed && !isChosen && lastBackupOf(home) !== undefined;
   // No snapshot may be removed while a verification or a restore needs the repository.
   const isRepositoryBeingRead = volumesSavedBy(task.spec).some(
@@ -99,7 +102,7 @@ export function backupTermsOf(view: View, home: Home, task: Task, nodeId: string
   return compact({
     isRepositoryUsed,
     mayInherit,
-    // Whether this data may begin a new history beside those of other data.
+    // Whether this data may begin a new history, beside the histories of the volume's earlier data.
     mayBranch: isChosen || startsNewHistory || mayBeCache(home),
     dataId,
     verified: home.verification?.passed,

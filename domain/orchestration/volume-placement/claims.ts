@@ -34,6 +34,10 @@ import { cleanPath, directoryNamesOf, holdsNoData } from './directories.ts';
  *
  * The volume policy decides what a slot does when that node is unavailable: under `pinned` it waits, and under `prefer` it may start
  * elsewhere without its data. Under `any`, its volumes do not affect placement.
+ *
+ * Three kinds of storage can be claimed: named volumes, anonymous volumes, and "tracked directories", which are bind-mounted paths that the
+ * label `natswarm.directories` lists. A "home" in lower case is a copy that tasks use (`homesOf`). A "sidecar" is a service whose replicas
+ * run on the nodes of another service's replicas. A "source" is a service whose anonymous volumes others mount with `volumes_from`.
  */
 
 /** A slot's need for a local volume. */
@@ -44,16 +48,20 @@ export interface VolumeClaim {
   readonly isPinned: boolean;
   /** Set if the claim is pinned by default rather than by a label. Messages then mention the policy `prefer`. */
   readonly isPinnedByDefault?: true;
-  /** For an anonymous volume that several services mount: the slot that it belongs to. Its users are never split. */
+  /** For an anonymous volume that several services mount: the slot that the volume belongs to. All its users share the same copy. */
   readonly owner?: string;
 }
 
 /** A task, or a slot of a service that need not have a task. */
 export type Claimant = Template & Pick<Task, 'slot'>;
 
+/** Returns `SERVICE_NAME.SLOT`, such as `web.2`. */
 export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${serviceName}.${slot}`;
 
-/** Returns the name under which volumes record the slot. Dispatched jobs use their job template's name, or they would fill the record. */
+/**
+ * Returns the name under which a copy's `users` list the slot. It equals `slotNameOf`, except that a dispatched job uses the name of its
+ * job template. Otherwise every dispatch would add another user to the volume's record.
+ */
 export function userNameOf(view: View, task: Claimant): string {
   const template = view.service(task.serviceId)?.dispatch?.template;
   return template === undefined ? slotNameOf(task) : `${template}.${task.slot}`;
@@ -75,7 +83,7 @@ export const firstSlotOf = (service: Omit<Service, 'meta'>): Claimant => ({
   slot: isJob(service) ? 0 : 1,
 });
 
-/** Returns the service's slots, up to the number that a volume records. A service without replicas counts with its first slot. */
+/** Returns the service's slots, but no more than a volume's record can list. A service without replicas returns its first slot. */
 export function claimantsOf(service: Omit<Service, 'meta'>): readonly Claimant[] {
   const first = firstSlotOf(service);
   const length = Math.min(service.spec.Mode.Replicated?.Replicas || 1, limits.volumeUsersMax);
@@ -86,19 +94,22 @@ export function claimantsOf(service: Omit<Service, 'meta'>): readonly Claimant[]
 export const serviceOfUser = (view: View, user: string): Service | undefined =>
   view.serviceByName(user.slice(0, user.lastIndexOf('.')));
 
+/** Returns the slot number in a user name: 2 for `web.2`. */
 export const slotOfUser = (user: string): number => Number(user.split('.').at(-1));
 
+/** Returns the services that run as sidecars of the named service. */
 export const sidecarsOf = (view: View, serviceName: string): readonly Service[] => [
   ...view.where('service', 'owner', serviceName.toLowerCase()),
 ];
 
 /**
- * Without a label, a replica is placed as under `prefer` until it is recorded on a copy that it writes to, and is pinned from then on.
+ * A volume policy, or `default` if no label sets a policy. Under `default`, a replica is placed as under `prefer` at first. The replica
+ * is pinned as soon as it is recorded as the user of a copy that it mounts writable.
  * `pinned` itself is no safe default: it puts all replicas on one copy, and delays a new service while any node is down.
  */
 export type EffectivePolicy = VolumePolicy | 'default';
 
-/** Returns the volume policy in the service's label, or else in the swarm's. */
+/** Returns the volume policy that the service's labels set, or else the policy that the swarm's labels set. */
 export const chosenPolicyOf = (view: View, labels: Labels | undefined): VolumePolicy | undefined =>
   volumePolicyIn(labels) ?? volumePolicyIn(view.cluster()?.spec.Labels);
 
@@ -118,7 +129,7 @@ export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): Effe
 export const waitsForData = (view: View, service: Pick<Service, 'spec'>): boolean =>
   ['default', 'pinned'].includes(volumePolicyOf(view, service));
 
-/** Returns the slot and those of its sidecars, which run wherever it does. */
+/** Returns the slot, followed by the slots with the same number in its sidecar services. All of these run on the same node. */
 export const withSidecars = (view: View, task: Claimant): readonly Claimant[] => [
   task,
   ...sidecarsOf(view, task.serviceName)
@@ -140,6 +151,7 @@ export const mountOver = (spec: TaskSpec, path: string): Mount | undefined =>
     ({ Type, Source, Target = '' }) => (Type !== 'volume' || Source) && cleanPath(Target) === path,
   );
 
+/** Reports whether the spec mounts anything other than an anonymous volume at this path. */
 export const isMountedOver = (spec: TaskSpec, path: string): boolean =>
   mountOver(spec, path) !== undefined;
 
@@ -183,8 +195,10 @@ function pinsAsDatabase(view: View, slot: Claimant, home: Home): boolean {
   if (!mayKeepAnonymous(service.spec.Labels) || !isDatabasePath(anonymousPathOf(home.id)))
     return false;
   const blank = blankOf(home);
-  // `so-far`: the volume has no files, but its container still runs. It pins, unless the service mounts other storage at a database
-  // path, which shows that the data is there. `proven`: it had no files after its container exited, so it never pins.
+  // `blank` tells whether the volume was seen without files:
+  // - `so-far`: the volume has no files, but its container still runs. The volume pins, unless the service mounts other storage at a
+  //   database path, which shows that the data is in that other storage.
+  // - `proven`: the volume had no files after its container exited, so the volume never pins.
   if (blank === 'so-far')
     return !listIn<Mount>(slot.spec.ContainerSpec?.Mounts).some(isDatabaseMount);
   return blank !== 'proven';
@@ -203,7 +217,7 @@ function sourceClaimsOf(view: View, task: Claimant | Task): readonly VolumeClaim
   const sources = volumeSourcesIn(task.spec.ContainerSpec?.Labels);
   const service = sources.length > 0 ? view.service(task.serviceId) : undefined;
   if (service === undefined || isGlobal(service)) return [];
-  // A task that is already placed claims only the volumes that it mounts, because a source may have gained one since.
+  // A task that is already placed claims only the volumes that it mounts, because a source may have gained another volume since then.
   const isMounted = ({ id }: Home): boolean =>
     !('status' in task) || isWaiting(task) || mountsFromSource(task, id);
   const user = userNameOf(view, task);
@@ -217,7 +231,7 @@ function sourceClaimsOf(view: View, task: Claimant | Task): readonly VolumeClaim
     );
 }
 
-/** Reports whether other services mount this slot's anonymous volumes. They wait for the data, so the slot must not leave it either. */
+/** Reports whether other services mount this slot's anonymous volumes. Those services wait for the data, so this slot is pinned too. */
 function isSourceSlot(view: View, { spec, serviceId, slot }: Claimant): boolean {
   const service = view.service(serviceId);
   const isFirst = service !== undefined && slot === (isJob(service) ? 0 : 1);
@@ -229,8 +243,10 @@ const directoriesOf = (view: View, { serviceId, spec }: Claimant): readonly stri
   directoryNamesOf(view.service(serviceId)?.spec.Labels, listIn<Mount>(spec.ContainerSpec?.Mounts));
 
 /**
- * Reports whether the slot is recorded on a copy that only its node has. Data that a user has adopted, restored or released has no recorded
- * slot yet, and belongs to the first one that mounts it.
+ * Reports whether the volume's existing data belongs to this slot, so that the default policy may pin the slot.
+ * - If any home has recorded users, the slot must be among them. The slot does not count if it was scaled away when the home's node was
+ *   being removed (`scaledAway`), or if the copy is on a network file system.
+ * - Data that a user has adopted, restored or released has no recorded users yet, and belongs to the first slot that mounts the volume.
  */
 function belongsTo(home: Home | undefined, task: Claimant, user: string): boolean {
   const homes = homesOf(home);
@@ -242,7 +258,13 @@ function belongsTo(home: Home | undefined, task: Claimant, user: string): boolea
   return task.slot === 1 || !volumeNamesOf({ ...task, slot: 1 }).includes(home.id);
 }
 
-/** Returns the slot's claims on named volumes, tracked directories and anonymous volumes, without the claims of its sidecars. */
+/**
+ * Returns the slot's claims, without the claims of its sidecars. Under the policy `any`, only the claims of `volumes_from` remain.
+ * - A named volume pins under `pinned`. Under `default`, it pins if the slot mounts it writable and the data belongs to the slot.
+ * - A tracked directory always pins.
+ * - An anonymous volume pins if other services mount it, or if it holds database files that belong to the slot.
+ * - A volume of `volumes_from` always pins.
+ */
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
   const directories = directoriesOf(view, task);
@@ -284,6 +306,7 @@ export const localMountsOf = (spec: TaskSpec | undefined): readonly Mount[] =>
 const namesIn = (mounts: readonly Mount[], task: Claimant): readonly string[] =>
   [...new Set(mounts.map(({ Source = '' }) => stableName(Source, task)))].filter(isVolumeName);
 
+/** Returns the names of the named local volumes that the slot mounts, with templates expanded. */
 export const volumeNamesOf = (task: Claimant): readonly string[] =>
   namesIn(localMountsOf(task.spec), task);
 
@@ -322,7 +345,7 @@ export const tasksUsing = (view: View, name: string, nodeId: string): readonly T
       (mountsFromSource(task, name) || claimsOf(view, task).some((claim) => claim.name === name)),
   );
 
-/** Returns the changes that stop these tasks. Their replacements wait until the volume is available. */
+/** Returns the changes that stop these tasks, by marking them as `displaced`. Their replacements wait until the volume is available. */
 export const evictions = (tasks: readonly Task[]): readonly Change[] =>
   [...new Set(tasks)]
     .filter(({ desired, displaced }) => isWanted(desired) && !displaced)
@@ -340,7 +363,7 @@ export const presentUsers = (
     return slot && ownClaimsOf(view, slot).some((claim) => claim.name === name) ? slot : [];
   });
 
-/** Returns the slots that mount the volume under any policy. */
+/** Returns the slots that mount the volume, whatever their policy. The first slot stands for its service, unless a name is templated. */
 export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
   [...view.list('service')].flatMap((service) => {
     if (isFinishedJob(service)) return [];

@@ -12,6 +12,7 @@ import type { View } from '../../store/view.ts';
  * home, and a `found` one exists on a node but belongs to no slot (a replica of a service).
  */
 
+/** Returns the volume's copies that are in this state. */
 export const copiesIn = (home: Home | undefined, state: CopyState): readonly VolumeCopy[] =>
   home?.copies.filter((copy) => copy.state === state) ?? [];
 
@@ -20,8 +21,8 @@ export const isUnused = ({ state, firstTasks }: VolumeCopy): boolean =>
   state === 'found' && firstTasks !== undefined;
 
 /**
- * Reports whether an anonymous volume has stayed without files. That waives warnings and refusals; `pinsAsDatabase` has the stricter rule
- * for pins.
+ * Reports whether an anonymous volume has had no files so far. Commands neither warn nor refuse because of such a copy.
+ * Whether the copy still pins its replica is decided by a stricter rule, `pinsAsDatabase` in claims.ts.
  */
 export const seemsBlank = ({ blank }: VolumeCopy): boolean =>
   blank === 'so-far' || blank === 'proven';
@@ -68,12 +69,13 @@ export const replacedSets = (home: Home): readonly VolumeCopy[] =>
 export const isAdoptable = (copy: VolumeCopy): boolean =>
   !isHome(copy) && copy.state !== 'partial' && copy.erasingAt === undefined;
 
+/** Returns the hostname of the copy's node, or the hostname recorded in the copy if the node is gone. */
 export const hostOfCopy = (
   view: View,
   { nodeId, hostname }: Pick<VolumeCopy, 'nodeId' | 'hostname'>,
 ): string => view.node(nodeId)?.description?.hostname ?? hostname;
 
-/** Returns the other ready nodes with the hostname of the copy's node. One of them may be that server, which has joined again. */
+/** Returns the other ready nodes with the hostname of the copy's node. Such a node may be the same server, rejoined with a new ID. */
 export const namesakesOf = (
   view: View,
   copy: Pick<VolumeCopy, 'nodeId' | 'hostname'>,
@@ -85,10 +87,11 @@ export const namesakesOf = (
       description?.hostname === hostOfCopy(view, copy),
   );
 
-/** Returns what names the copy's node in a command: its ID if another node has its hostname. */
+/** Returns the argument that names the copy's node in a command: the hostname, or the node ID if another ready node has that hostname. */
 export const nodeArgumentOf = (view: View, copy: VolumeCopy): string =>
   namesakesOf(view, copy).length > 0 ? copy.nodeId : hostOfCopy(view, copy);
 
+/** Returns the entry for a copy on this node that has no users yet. */
 export const newCopy = (view: View, nodeId: string, state: CopyState): VolumeCopy => ({
   nodeId,
   hostname: hostOfNode(view, nodeId),
@@ -111,6 +114,7 @@ export function recordOf(home: Home): Home {
   });
 }
 
+/** Returns the change that stores the volume's record. */
 export const putHome = (home: Home): Change => ({
   op: 'put',
   kind: 'home',

@@ -5,8 +5,8 @@ import { itemsOf } from '../../spec/labels/read.ts';
 import { directoriesLabel } from '../../spec/labels/volume.ts';
 
 /*
- * A directory or file that services bind-mount is tracked like a volume if their label lists it. The name of its record spells its path,
- * so jobs, transfers and repositories need nothing else.
+ * A directory or file that a service bind-mounts is tracked like a volume if the service's label `natswarm.directories` lists the path.
+ * The path is encoded in the name of the volume record, so backup jobs, transfers and repositories need only that name.
  */
 
 const prefix = 'natswarm.dir';
@@ -37,6 +37,7 @@ export function pathOfDirectory(name: string): string | undefined {
   }
 }
 
+/** Reports whether a record name stands for a tracked directory rather than a volume. It does not read the disk. */
 export const isDirectory = (name: string): boolean => pathOfDirectory(name) !== undefined;
 
 /** Returns the path of the directory for which a spare holds data. */
@@ -58,6 +59,7 @@ export const volumeDisplayName = (name: string): string => pathOfDirectory(name)
 export const plainName = (name: string): string =>
   isDirectory(name) ? name.slice(prefix.length + 1).replace(/^[^a-z0-9]+/i, 'x') : name;
 
+/** Collapses repeated slashes and drops a trailing slash. */
 export const cleanPath = (path: string): string =>
   path.replaceAll(/\/+/g, '/').replace(/(?<=.)\/$/, '');
 
@@ -65,9 +67,10 @@ export const cleanPath = (path: string): string =>
 const isPlainPath = (path: string): boolean =>
   /^(\/[^/\p{Cc}]+)+$/u.test(path) && !/\/\.\.?(\/|$)|\{\{/.test(path);
 
+/** Reports whether `path` is `dir` or lies below `dir`. */
 export const isWithin = (path: string, dir: string): boolean => `${path}/`.startsWith(`${dir}/`);
 
-/** Groups records by the number of others whose directories contain them, the outermost first. */
+/** Groups records by nesting depth, outermost first: `/a`, `/a/b` and `/c` give `[[/a, /c], [/a/b]]`. Volumes are in the first group. */
 export function nestingLevels<Item extends { readonly name: string }>(
   items: readonly Item[],
 ): readonly (readonly Item[])[] {
@@ -98,11 +101,14 @@ export const isSystemPath = (path: string): boolean =>
     path,
   );
 
+/** Reports whether the path is well-formed, is not a system path, and is short enough for a record name. */
 export const isTrackable = (path: string): boolean =>
   isPlainPath(path) && !isSystemPath(path) && directoryName(path).length <= nameLengthMax;
 
+/** The backup methods that an entry of `natswarm.directories` may name. */
 export const directoryMethods = ['pause', 'stop', 'live', 'none'] as const;
 
+/** One entry of the label `natswarm.directories`. */
 export interface ListedDirectory {
   readonly path: string;
   /** The backup method. With `none`, the directory is neither tracked nor reported as missing from the backups. */
@@ -116,6 +122,7 @@ export const directoriesIn = (labels: Labels | undefined): readonly ListedDirect
     return { path: cleanPath(method ? item.slice(0, -method.length - 1) : item), method };
   });
 
+/** Formats an entry as the label spells it. */
 export const entryText = ({ path, method }: ListedDirectory): string =>
   method ? `${path}=${method}` : path;
 
@@ -128,7 +135,7 @@ export const directoryOfMount = (
     .filter(({ path }) => Type === 'bind' && isWithin(cleanPath(Source), path))
     .sort((a, b) => b.path.length - a.path.length)[0];
 
-/** Returns the entry that contains the mount's source, and those inside the source, such as another disk. */
+/** Returns the innermost entry that contains the mount's source, followed by the entries below the source, such as another disk. */
 export function directoriesOfMount(
   listed: readonly ListedDirectory[],
   mount: Mount,

@@ -10,8 +10,9 @@ import { isDirectory } from './directories.ts';
 import { withFirstTasks, bound, reused } from './lifecycle.ts';
 
 /**
- * Adds a task to a new copy's `firstTasks`: the tasks that were placed there while no container has started on it. Undefined means that
- * the copy counts as used, which is also the result if the list is full.
+ * Adds a task ID to a copy's `firstTasks`. That list exists only while the copy is "provisional": no container has started on the copy,
+ * so the copy has no data and pins no replica. The list holds the tasks that were placed there meanwhile. Without the list (undefined),
+ * the copy counts as used. This function also returns undefined if the list is full.
  */
 function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
   if (ids === undefined || ids.includes(id)) return ids;
@@ -60,8 +61,8 @@ export class HomeDrafts {
   }
 
   /**
-   * Reports whether the placement creates a provisional copy, which pins only once a container starts on it. A volume that was released, or
-   * that the slot has left on another node, keeps its new home at once, so that the old data stays given up.
+   * Reports whether the placement creates a provisional copy, which pins only after a container has started on it. The new copy is final at
+   * once if the volume was released, or if the slot leaves a copy on another node behind, so that the old data stays given up.
    */
   #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
     const { copies = [], survey, isReleased } = this.get(name) ?? {};
@@ -75,7 +76,10 @@ export class HomeDrafts {
     );
   }
 
-  /** Records that a slot uses the volume on this node from now on. */
+  /**
+   * Records that a slot uses the volume on this node from now on.
+   * @param isNew whether this creates a provisional copy
+   */
   bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
     const home = this.get(name) ?? { id: name, copies: [] };
     const existingOrNewCopy = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
@@ -88,7 +92,7 @@ export class HomeDrafts {
       return;
     }
     const updatedCopy = { ...existingOrNewCopy, firstTasks };
-    // A full list of slots first drops those of removed services.
+    // If the copy's list of users is full, the slots of removed services are dropped to free space.
     const isFull = updatedCopy.users.length >= limits.volumeUsersMax;
     const others = isFull
       ? updatedCopy.users.filter((other) => serviceOfUser(this.#view, other))
@@ -107,6 +111,7 @@ export class HomeDrafts {
     );
   }
 
+  /** Returns the changes that store all changed records. */
   changes(): readonly Change[] {
     return [...this.#changed.values()].map(putHome);
   }

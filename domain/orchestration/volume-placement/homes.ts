@@ -32,6 +32,8 @@ import { claimProblem, replacementAdvice } from './outage.ts';
  * Decides which copies of a local volume a task may use, and when it must wait. A `Home` is the volume's record; a copy that tasks already
  * use is a home, and a "found" copy is one that the search of the nodes (`survey`) has discovered. A copy is outdated if a mark on its
  * disk shows that the data was moved to another node. A pinned task waits for its data instead of starting without it.
+ * A slot is one replica of a service, and a copy's `users` are the slots that are recorded on that copy. A claim is a slot's need for one
+ * volume. `homesOf` returns the copies in the states `live` and `missing`; a `missing` copy has vanished from its node's disk.
  */
 
 /** The reason why a task cannot be placed yet. */
@@ -64,7 +66,13 @@ export const needsSurvey = (home: Home | undefined, task: Task): boolean =>
   (home?.survey?.at ?? -1) < task.meta.createdAt;
 
 /**
- * Returns the copies that count as the task's data, of which it needs one, or why it must wait. An empty list lets it create the volume.
+ * Returns the copies that count as the task's data, or why the task must wait. The task needs one of the returned copies.
+ * An empty list lets the task create the volume. The cases, in order:
+ * - The choice among the candidates is ambiguous: wait.
+ * - A candidate is missing from its disk, and the task requires that data: wait.
+ * - Some candidates are current, or there are no candidates: return the current candidates.
+ * - Only outdated found copies remain, and other replicas have homes: return an empty list.
+ * - Only outdated copies remain: a task that is or will be pinned waits, and any other task may use them.
  */
 export function homesFor(
   view: View,
@@ -92,8 +100,11 @@ export function homesFor(
 }
 
 /**
- * Returns the first of these that exist: the slot's own homes, other slots' homes that it may share, and found copies. Returns a wait if
- * the choice is ambiguous.
+ * Returns the copies that the task could use, without checking whether they are missing. The first case that applies wins:
+ * - A backup task gets the volume's only home, and waits unless there is exactly one home.
+ * - The homes on which the slot is recorded.
+ * - The homes of other slots that this slot may share.
+ * - The found copies. A pinned task of a volume without any home waits if it is unclear which found copy has the data.
  */
 function candidatesFor(
   view: View,
@@ -111,14 +122,15 @@ function candidatesFor(
   // The services that mount one anonymous volume (`volumes_from`) all use its existing homes.
   if (claim.owner !== undefined && live.length > 0) return live;
   const isPinned = claim.isPinned && !home.isShared;
-  // A pinned replica shares a home unless its placement rules keep it away. Others share only homes that their service does not use yet.
+  // A pinned replica shares a home unless its placement rules keep it away. An unpinned replica shares only a home that no replica of its
+  // own service uses yet.
   const shareable = live.filter((copy) =>
     isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
   );
   if (shareable.length > 0) return shareable;
   const allowedFound = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
   if (!isPinned || live.length > 0) return allowedFound;
-  // The user still chooses among several copies, but a mark tells which one to advise.
+  // The user still has to choose among the copies. An outdated copy is returned because its mark names the node to recommend.
   if (allowedFound.some(isOutdatedCopy)) return allowedFound.filter(isOutdatedCopy);
   // If the constraints rule out all found copies, they still count, so that the task does not start empty elsewhere. That does not apply
   // to a directory: the same path on a node that the service may not use is unrelated.
@@ -128,7 +140,7 @@ function candidatesFor(
   );
 }
 
-/** Returns a wait if it is unclear which copy has the data: too many nodes have one, or a node that may have one has not responded. */
+/** Returns a wait if it is unclear which copy has the data: too many nodes have a copy, or a node has not responded to the search. */
 function ambiguityWait(
   view: View,
   task: Task,
@@ -155,6 +167,7 @@ function ambiguityWait(
   };
 }
 
+/** Counts the replicas of the task's service that are recorded on the copy. */
 const replicasOn = ({ serviceName }: Task, { users }: VolumeCopy): number =>
   users.filter((user) => user.startsWith(`${serviceName}.`)).length;
 
@@ -172,7 +185,10 @@ const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): bo
   (!constraintsAllow(task, view.node(copy.nodeId)) &&
     presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length));
 
-/** Reports whether a task may mount whatever this node has under the volume's name. */
+/**
+ * Reports whether a task may mount whatever this node has under the volume's name. A home may always be mounted. A copy that is to be
+ * erased, is incomplete, or is a transfer's target may not be mounted. A pinned task also avoids all other copies except `found` copies.
+ */
 export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boolean {
   const copy = copyOn(home, nodeId);
   if (copy && isHome(copy)) return true;
@@ -215,7 +231,7 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
   return undefined;
 }
 
-/** Returns the first slots of the services that should share the task's node, with undefined for each that does not exist. */
+/** Returns the first slot of each "peer": a service that should share the task's node. A peer that does not exist gives undefined. */
 export const peersOf = (view: View, { serviceLabels }: Task): readonly (Claimant | undefined)[] =>
   volumePeersIn(serviceLabels).map((name) => {
     const service = resolveServiceName(view, serviceLabels, name);

@@ -30,6 +30,7 @@ export interface WrittenPath {
   readonly path: string;
 }
 
+/** Returns the writable bind mounts of a slot (one replica), without system paths and without paths that vary by task or node. */
 export const writtenPathsOf = (slot: Claimant): readonly WrittenPath[] =>
   dataPathsOf(slot.spec)
     .map((source) => ({ source, path: cleanPath(stableName(source, slot)) }))
@@ -38,11 +39,12 @@ export const writtenPathsOf = (slot: Claimant): readonly WrittenPath[] =>
 /** Reports whether two paths have files in common. */
 export const overlaps = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
 
+/** A written path that keeps a replica on a node, together with the record (`HostPath`) that names the node. */
 export interface PinnedPath extends HostPath, WrittenPath {
   readonly serviceName: string;
 }
 
-/** Returns the untracked paths that keep a slot on their node: its own and those of its sidecars. */
+/** Returns the paths that keep a slot on their node, including its sidecars' paths. Paths in `natswarm.directories` are left out. */
 export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[] =>
   withSidecars(view, task).flatMap((slot) => {
     const service = view.service(slot.serviceId);

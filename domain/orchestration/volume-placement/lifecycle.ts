@@ -24,11 +24,11 @@ import { continuationsOf } from './lost-homes.ts';
  * use; other copies are leftovers. A spare is a second Docker volume for incoming or replaced files. The rules:
  *
  * 1. A node erases a copy only after the state log has marked it (`erasingAt`).
- * 2. The mark needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user has
- *    accepted the loss of that particular copy, any home with data is enough. Only a volume that the user has given up needs none.
+ * 2. Setting `erasingAt` needs proof from the disks, obtained in the same decision: a complete, newer copy on a reachable node. If the user
+ *    has accepted the loss of that particular copy, any home with data is enough. No proof is needed if the user has given up the volume.
  * 3. A home is never erased. One that has vanished from its disk is `missing`, and proves nothing.
- * 4. `moved` means that a home continues this data. When the volume gets any other data, that ceases to be true: such copies are
- *    relabelled, and pending erasures are withdrawn, because they were requested on other grounds.
+ * 4. The state `moved` means that a home "continues" the copy's data: the home has the same data or a newer version. That ceases to be true
+ *    when the volume gets unrelated data. `moved` copies then get another state, and pending erasures that rely on proof are withdrawn.
  * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
  *    in the spare. A failed transfer changes neither the home nor the target.
  *
@@ -42,6 +42,13 @@ import { continuationsOf } from './lost-homes.ts';
  * `isPruned` requests an erasure, and `proof` is what rule 2 requires for it: a `newer` copy, any `home` with data, or `none`.
  * `isChosen` marks data that a user has restored or imported, and that may therefore begin a new backup history.
  * `blank` marks an anonymous volume without files; with the value `new`, that still has to be confirmed.
+ * `dataId` identifies the data in a copy, and changes if the Docker volume is deleted and created again.
+ * `volume` is the name of the spare that holds a copy, and is undefined for a copy in the volume itself.
+ * `firstTasks` lists the tasks that were placed on a new home, until a container has started there.
+ * `mark` is a "move mark": a note on the copy's disk that the data was moved to another node. It is unrelated to `erasingAt`.
+ * A "transfer" is a move, restore, import or adoption. Its "exchange" swaps the files of the spare and the target (rule 5).
+ *
+ * Functions are named after the event that they apply: `vanished(home, copy)` returns the record after the copy has vanished.
  */
 
 const withCopy = (home: Home, copy: VolumeCopy): Home => ({
@@ -73,7 +80,7 @@ const withErasureRequested = (copy: VolumeCopy, proof: ErasureProof): VolumeCopy
   error: undefined,
 });
 
-/** Withdraws the request to erase a copy. One whose erasure may have begun no longer counts as complete. */
+/** Withdraws the request to erase a copy. If the erasure may have begun, the copy no longer counts as complete. */
 const withErasureWithdrawn = (copy: VolumeCopy, error?: string): VolumeCopy => ({
   ...copy,
   state: copy.erasingAt === undefined || copy.state === 'partial' ? copy.state : 'staged',
@@ -107,7 +114,7 @@ function superseded(home: Home, leftBy?: string): Home {
   };
 }
 
-/** Turns these copies into leftovers. A missing one leaves nothing. */
+/** Turns the `former` copies into leftovers with this state. A `missing` copy has no files, so it is dropped from the record. */
 const retired = (home: Home, former: readonly VolumeCopy[], state: CopyState): Home => ({
   ...home,
   copies: home.copies.flatMap((copy) => {
@@ -116,7 +123,7 @@ const retired = (home: Home, former: readonly VolumeCopy[], state: CopyState): H
   }),
 });
 
-/** Makes a node the home in place of the `former` copies, whose users follow. */
+/** Makes `target` the home, and gives it the users of the `former` copies. The `former` copies become leftovers with this state. */
 const rehomed = (
   home: Home,
   target: VolumeCopy,
@@ -135,7 +142,10 @@ const rehomed = (
 
 // ---- Tasks
 
-/** Records that a slot uses the volume on the node of `own` from now on. `users` are all of that copy's users. */
+/**
+ * Records that the slot `user` uses the copy `own` from now on, and takes the slot off the copy that it used before.
+ * @param users the complete new list of users of `own`
+ */
 export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
   const leavesData = home.copies.some((copy) => copy.users.includes(user));
   // A slot that leaves another copy behind, or that gives the volume its only home, starts on other data (rule 4).
@@ -169,7 +179,8 @@ export const confirmed = (home: Home, copy: VolumeCopy, now: number): Home =>
   withCopy(home, { ...copy, confirmedAt: now });
 
 /**
- * Updates the tasks that may yet be the first to start on a new home. Without any left, it is unused, and its slots may run elsewhere.
+ * Updates the tasks that may yet be the first to start on a new home. If the list is empty, the home becomes an unused `found` copy, and
+ * its slots may run on other nodes.
  * @param firstTasks undefined if a container may have started on it
  */
 export function withFirstTasks(
@@ -181,7 +192,7 @@ export function withFirstTasks(
   return withCopy(home, { ...leftover(copy, 'found'), firstTasks, bytes: undefined });
 }
 
-/** Records that a task which ignores homes has started on a leftover, whose data the home therefore does not continue. */
+/** Records that a task which ignores homes has started on a leftover. The task may write to it, so the home no longer has all its data. */
 export const diverged = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, {
     ...withErasureWithdrawn(copy),
@@ -207,6 +218,7 @@ export function deleted(home: Home, copy: VolumeCopy): Home {
   return { ...forgotten(home, copy), ...(hadData && !home.anonymousOf && { wasDeleted: true }) };
 }
 
+/** Records that a home is gone from its node's disk, although its data is still needed. */
 export const vanished = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, state: 'missing', bytes: undefined });
 
@@ -311,9 +323,9 @@ export function adopted(home: Home, target: VolumeCopy, now: number): Home {
 }
 
 /**
- * Returns the copies that the adoption of `target` replaces: those that the volume's tasks use, or could have used. There is one
+ * Returns the copies that the adoption of `target` replaces: all copies that the volume's tasks use, or could have used. There is one
  * exception for a volume with several homes. If `target` is the source or destination of a move that the record lacks, the user only
- * chooses between those two, and the other homes stay.
+ * chooses between that source and that destination, and the other homes stay.
  */
 export function contendersOf(home: Home, target: VolumeCopy): readonly VolumeCopy[] {
   const homes = homesOf(home);
@@ -346,13 +358,14 @@ export const historyBegun = (home: Home, copy: VolumeCopy): Home =>
   withCopy(home, { ...copy, isChosen: undefined });
 
 /**
- * Records a user's request to delete the copy. For a home in use, that only acknowledges the data which a slot has left in it.
+ * Records a user's request to delete the copy. A home in use is not deleted: only its `leftBy` is cleared, which acknowledges that a slot
+ * has left data behind in that home.
  * @param isGivenUp the user has removed or released the whole volume
  */
 export function pruned(home: Home, copy: VolumeCopy, isGivenUp: boolean): Home {
   if (isHome(copy) && !isGivenUp) return withCopy(home, { ...copy, leftBy: undefined });
   const old = leftover(copy, isHome(copy) ? 'replaced' : copy.state);
-  // whoever deletes a moved copy relies on the newer one
+  // A user who deletes a `moved` copy relies on the newer copy at the move's destination, so that newer copy must be proven.
   const proof = copy.state === 'moved' ? 'newer' : 'home';
   return withCopy(home, withErasureRequested(old, isGivenUp ? 'none' : proof));
 }
@@ -410,7 +423,8 @@ function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCo
 }
 
 /**
- * Updates the copies after a transfer has failed.
+ * Updates the copies after a transfer has failed. Before the exchange, the received data is discarded. During the exchange, either volume
+ * may hold the target's old files. The spare is then kept as `replaced`, unless those old files were only a `moved` copy.
  * @param target the target's own volume, if the transfer has ended during the exchange, which the node may yet complete
  */
 export function aborted(home: Home, transfer: VolumeTransfer, target?: VolumeCopy): Home {
@@ -431,7 +445,11 @@ interface Arrival extends Pick<Observation, 'isEmpty'> {
   readonly displaced?: Pick<Observation, 'dataId' | 'isEmpty'>;
 }
 
-/** Completes a transfer: the target has the data, and becomes the home in place of the `former` copies. */
+/**
+ * Completes a transfer: the target has the data, and becomes the home in place of the `former` copies.
+ * - After a move, the `former` copies become `moved`. After any other transfer, they become `replaced`, and rule 4 applies.
+ * - If the transfer used a spare, the spare now holds the target's old files, which are erased or kept (see the end of the function).
+ */
 export function arrived(
   home: Home,
   transfer: VolumeTransfer,

@@ -14,15 +14,17 @@ import { hostOfCopy, namesakesOf } from './copies.ts';
  * and would send tasks to the old node. A move therefore leaves a mark, with its time and target, on its source's disk. The rules:
  *
  * 1. The record has the time of a move (`movedAt`) before any disk has a mark with that time.
- * 2. Only a mark that is later than `movedAt` makes a copy outdated. So no mark stops a task in a swarm that knows of the move, however
- *    the copy has become its home again, and whether or not its node has removed the mark.
- * 3. Pinned tasks wait for an outdated copy, until a user chooses the volume's data or the copy's users have continued on it.
+ * 2. Only a mark that is later than `movedAt` makes a copy outdated. So a mark never stops a task in a swarm that knows of the move, even
+ *    if the marked copy is in use again and its node has not removed the mark.
+ * 3. A pinned task does not start on an outdated copy. The task waits until a user chooses the volume's data, or until another task has
+ *    written to the outdated copy (`continuingTask`).
  *
  * `domain/volumes/transfers/marking.ts` decides when marks are written and removed.
  */
 
 /**
- * Reports whether a mark is from a move that the record lacks (rule 2). Without `movedAt`, as in a 0.7 leader's requests, no mark counts.
+ * Reports whether a mark is from a move that the record lacks (rule 2). No mark counts if `movedAt` is undefined, as it is in the requests
+ * of a leader that runs natswarm 0.7.
  */
 export const isUnknownMove = (
   mark: MoveMark | undefined,
@@ -32,6 +34,7 @@ export const isUnknownMove = (
 /** Returns the time of the last move that the record knows of, ms, or 0. */
 export const lastMoveOf = ({ movedAt = 0 }: Home): number => movedAt;
 
+/** Reports whether the copy is outdated. The record stores a copy's mark only if the mark is from an unknown move. */
 export const isOutdatedCopy = (copy: VolumeCopy): copy is VolumeCopy & { mark: MoveMark } =>
   copy.mark !== undefined;
 

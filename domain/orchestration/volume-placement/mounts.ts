@@ -49,6 +49,7 @@ export function volumeUses(view: View): VolumeUses {
   return uses;
 }
 
+/** Returns all mounts in a service's spec. */
 export const mountsOf = ({
   spec,
 }: {
@@ -79,7 +80,7 @@ function directoryMountsOf(service: Service): readonly (readonly [string, Mount]
   );
 }
 
-/** Returns mounts for the anonymous volumes that the service's slots keep. Those of the image are known only from its tasks. */
+/** Returns mounts for the anonymous volumes that the service's slots keep. Only the tasks' reports reveal the image's `VOLUME` paths. */
 function persistentAnonymousMountsOf(view: View, service: Service): readonly Mount[] {
   if (!mayKeepAnonymous(service.spec.Labels)) return [];
   const declaredAnonymous = mountsOf(service).filter(
@@ -104,7 +105,7 @@ export function writtenTogether(
   return connectedGroups(names, writersOf);
 }
 
-/** Returns the sorted groups of names that common keys connect, directly or indirectly. */
+/** Groups names that share a key, directly or through other names (connected components). Groups and their names are sorted. */
 export function connectedGroups(
   names: readonly string[],
   keysOf: (name: string) => readonly string[],

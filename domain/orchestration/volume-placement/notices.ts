@@ -13,6 +13,9 @@ import { copiesIn, hostOfCopy, isUnused, seemsBlank, servicesOfCopy } from './co
 import { isDirectory, volumeDisplayName } from './directories.ts';
 import { nodeFlagFor, refillAdvice, moveCopyAdvice } from './outage.ts';
 
+// Builds the warnings about local volumes and backup jobs that are stranded on a node, or left over from a removed service.
+// A `Home` is a volume's record, which lists the volume's copies on the nodes. A `live` copy is a copy that tasks use.
+
 /** A volume or backup job that has lost its node or its service. */
 export interface Notice {
   /** The subject of the notice, such as `volume data` or `backup job data-backup`. */
@@ -29,6 +32,7 @@ export interface Notice {
 /** Why a node starts no tasks. */
 export type NodeCondition = 'drained' | 'paused' | 'down' | 'removed';
 
+/** Returns why the node starts no tasks, or undefined if the node is active and not down. */
 export function conditionOf(
   node: Pick<Node, 'spec' | 'status'> | undefined,
 ): NodeCondition | undefined {
@@ -39,6 +43,7 @@ export function conditionOf(
   ];
 }
 
+/** Reports whether the copy is complete, may contain data, and is not about to be erased. */
 export const holdsData = (copy: VolumeCopy): boolean =>
   !copy.isPruned &&
   !isUnused(copy) &&
@@ -58,6 +63,7 @@ export function protectionOf(view: View, home: Home, nodeId: string): string {
   return `${others.length > 0 ? `a different version is on ${listed([...new Set(others)])}` : 'only copy'}, ${backup}`;
 }
 
+/** Returns a phrase such as `on node h1, which is drained`. */
 export const onNode = (host: string, condition: NodeCondition): string =>
   `on node ${host}, which ${condition === 'removed' ? 'was' : 'is'} ${condition}`;
 
@@ -107,6 +113,7 @@ const jobNotice = (job: Service, what: string, alternative: string): Notice => (
     : `${alternative}, or remove the job with "docker service rm ${shellWord(job.spec.Name)}"; its snapshots are kept`,
 });
 
+/** Returns the notice for a backup job whose volume is on a node that starts no tasks. */
 export const strandedJob = (
   view: View,
   job: Service,
@@ -120,6 +127,7 @@ export const strandedJob = (
     'move or restore the volume to an active node',
   );
 
+/** Returns the notice for a backup job whose volume has no copy in use on any node. */
 export const jobWithoutVolume = (job: Service, volume: string): Notice =>
   jobNotice(
     job,
@@ -136,7 +144,7 @@ export const recordedUsers = (home: Home): readonly string[] => [
 export class Leftovers {
   readonly #view: View;
   readonly #removed: Service | undefined;
-  /** Global services and the policy `any` use volumes without being recorded. */
+  /** The volumes that the remaining services mount. The records are not enough: they omit global services and the policy `any`. */
   readonly #mounted: ReadonlySet<string | undefined>;
 
   /** @param removed a service that counts as removed, though the view still has it */
@@ -150,6 +158,7 @@ export class Leftovers {
     );
   }
 
+  /** Returns a notice if the volume is still on a node although all services that used it were removed. */
   ofVolume(home: Home): readonly Notice[] {
     const { id, anonymousOf } = home;
     const copies = copiesIn(home, 'live').filter(({ nodeId }) => this.#view.node(nodeId));

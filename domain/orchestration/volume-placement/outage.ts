@@ -20,6 +20,9 @@ import { isOutdatedCopy, outdatedProblem, nodeArgumentFor } from './marks.ts';
 /**
  * Decides how long a task waits for the node with its data (the volume's home), and builds the messages that explain what a user can do
  * when that data is unavailable.
+ * A volume is "split" if its replicas use several homes. The advice names these `natswarm volume` commands: `adopt` makes the copy on a
+ * node the home, `release` gives up the data so that tasks start empty, and `restore` and `import` fill the volume from a backup or from
+ * files. `canRefill` is true for the volume of a replicated database's member that can copy its data from the other members.
  */
 
 /** Returns until when a task that prefers this node waits for it, in ms since the epoch; 0 if it does not wait. */
@@ -46,7 +49,10 @@ const hasHomeEverywhere = (view: View, id: string): boolean =>
   homesOf(view.get('home', id)).filter(({ nodeId }) => view.node(nodeId)).length ===
     view.count('node');
 
-/** Returns the first advice if another node has the hostname of the one that is gone, or else ''. It ends with "Otherwise". */
+/**
+ * Returns advice to adopt the data if another node has the hostname of the lost node, and so may be the same server. Returns '' if not.
+ * The text ends with "Otherwise ", so that the caller can append further advice.
+ */
 export function adoptionAdvice(
   view: View,
   name: string,
@@ -65,7 +71,7 @@ export function adoptionAdvice(
  */
 function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
   const home = view.get('home', id);
-  // A copy that a move may have left on another node comes first.
+  // If a move may have left newer data on another node, `replacementAdvice` recommends that copy instead.
   if (home && continuationAdvice(view, home, copy)) return '';
   if (!isSplit(view, id)) return adoptionAdvice(view, volumeDisplayName(id), copy);
   return view.node(copy.nodeId) && namesakesOf(view, copy).length > 0
@@ -74,8 +80,8 @@ function rejoinAdvice(view: View, id: string, copy: VolumeCopy): string {
 }
 
 /**
- * Returns advice to remove a down node that holds this node's hostname, or ''. A server that rejoins before its old node is down does not
- * get its hostname for constraints.
+ * Returns advice to remove a down node that owns this node's hostname, or ''. If a server rejoins before its old node is declared down,
+ * the old node keeps the hostname, and `node.hostname` constraints do not match the new node (`borrowed`).
  */
 function hostnameAdvice(view: View, { borrowed, description }: Node): string {
   const isHolder = (other: Node): boolean =>
@@ -121,6 +127,7 @@ export function claimProblem(
     : problem;
 }
 
+/** Returns advice on moving a volume to another node. A tracked directory has to be copied by hand and then adopted. */
 export const moveAdvice = (id: string, host = 'NODE', flags = ''): string =>
   isDirectory(id)
     ? `copy the directory to another node, and run "natswarm volume adopt ${shellWord(volumeDisplayName(id))} --node ${shellWord(host)}"`
@@ -157,7 +164,10 @@ function continuationAdvice(
 }
 
 /**
- * Returns advice on replacing a volume's unavailable data: adopting another copy, restoring it, or starting empty.
+ * Returns advice on replacing a volume's unavailable data. The cases, in order:
+ * - A home is outdated by a move that the record lacks: choose between the two copies.
+ * - The volume belongs to a database member that can refill it: release the volume, or else adopt an older copy or restore.
+ * - Otherwise: adopt another copy if there is any, restore or import the data, or release the volume.
  * @param lost the home to replace, if the volume may have several
  */
 export function replacementAdvice(view: View, id: string, lost?: VolumeCopy): string {

@@ -23,7 +23,8 @@ import { continuingTask, isUnknownMove, lastMoveOf } from './marks.ts';
 
 /**
  * Updates a volume's record (`Home`) from the nodes' reports on its copies: their size, identity and existence. A copy that tasks use is a
- * home.
+ * home, and its `users` are the replicas that are recorded on it. `dataId` identifies the data in a copy, and `confirmedAt` is set once
+ * the copy is known to have existed on disk. `deleted`, `vanished`, `marked` and the like (lifecycle.ts) return the updated record.
  */
 
 /** Returns the current report on a copy, or undefined if its node has not responded. */
@@ -64,6 +65,13 @@ export function withReports(view: View, before: Home, reportOf: Reports, now: nu
   return sameData(recordOf(home), recordOf(before)) ? before : home;
 }
 
+/**
+ * Applies the report on one copy:
+ * - The copy exists: its size, data ID and move mark are updated.
+ * - There is no report: nothing changes, unless the copy's node was removed.
+ * - The copy is gone and not needed: the copy is dropped from the record.
+ * - The copy is reported gone, is needed, and has existed before: the copy becomes `missing`.
+ */
 function withReport(
   view: View,
   home: Home,
@@ -73,8 +81,8 @@ function withReport(
 ): Home {
   if (report !== undefined && !isAbsent(view, home, copy, report, now))
     return withMark(view, withObservation(home, copy, report, now), copy, report);
-  // The copy is gone from its disk, or there is no report. Without one, the copy is given up only if its node was removed, and never
-  // if it is the home of a named volume.
+  // The copy is gone from its disk, or there is no report. Without a report, the copy is given up only if its node was removed. The home
+  // of a named volume is never given up without a report.
   const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
   if (report === undefined && !isRemoved) return home;
   if (!isNeeded(view, home, copy)) return deleted(home, copy);
@@ -90,7 +98,7 @@ function withMark(
 ): Home {
   const copy = copyOn(home, nodeId);
   if (copy === undefined || volume !== undefined || report.dataId === undefined) return home;
-  // The time of a move that a 0.7 leader has completed must be recorded before its source can be marked.
+  // A leader with natswarm 0.7 did not record the time of a move. That time must be recorded before the move's source can be marked.
   if (copy.state === 'moved' && home.movedAt === undefined && !report.mark)
     return acknowledged(home, [], homesOf(home)[0]?.confirmedAt);
   // A later move of another home of this volume does not make an outdated copy current.
@@ -128,7 +136,7 @@ function isAbsent(
   return isStandIn && ![...view.tasksOfNode(copy.nodeId)].some(hasAccepted);
 }
 
-/** Reports whether the record of a copy must outlast its volume. */
+/** Reports whether a copy must stay in the record although it is gone from the disk, because replicas or `moved` copies rely on it. */
 function isNeeded(view: View, home: Home, copy: VolumeCopy): boolean {
   if (!isHome(copy)) return false;
   if (copy.confirmedAt === undefined) {
