@@ -1,7 +1,9 @@
 /**
  * The first phase of a release or a rollback: nodes fetch its images, while the old tasks keep running.
- * A release is `isUnapplied` during this phase. One that fetches without that flag has failed, and fetches for its automatic rollback.
- * A service's `nodeIds` are the nodes that its new tasks will probably run on, and `needed` is how many of them suffice.
+ * A release has the flag `isUnapplied` during this phase. A release that fetches without that flag has already failed, and is fetching the
+ * earlier images for its automatic rollback. `release.restores` is set if the release is a rollback that a user has requested.
+ * A service's `nodeIds` are the nodes on which its new tasks will probably run, and `needed` is how many of those nodes suffice.
+ * The other nodes are "spare" nodes. `release.likelyNodes` stores these values for each service.
  */
 import { limits } from '../common/limits.ts';
 import { isDown } from '../model/node-state.ts';
@@ -19,6 +21,7 @@ import { fitsNoPlatform } from './likely-nodes.ts';
 import { endRelease, failureOf } from './plan-release.ts';
 import type { Standing } from './standing.ts';
 
+/** The fetch of one service's image. */
 export interface ServiceFetch extends ServiceNodes {
   readonly spec: ServiceSpec;
   /** The nodes that are requested to fetch the image: those of `nodeIds` that are not down. */
@@ -30,7 +33,7 @@ export type ReportOf = (serviceId: string, nodeId: string) => FetchReport | unde
 
 export interface FetchPlan {
   readonly changes: readonly Change[];
-  /** After these changes, the release's request is to be carried out. */
+  /** The fetch has finished. After these changes, the caller applies the release to the stack. */
   readonly isComplete?: true;
 }
 
@@ -40,7 +43,7 @@ export interface FetchPlan {
  */
 export const fetchTimeMs = { silent: 10_000, stalled: 180_000 } as const;
 
-/** Returns the images to fetch, by service. A failed release fetches those of the stack before it (`work.before`), to roll back. */
+/** Returns the images to fetch, by service. A failed release fetches the images of the stack's earlier state (`work.before`). */
 export function fetchesOf(
   view: View,
   { content, work, likelyNodes = [] }: Release,
@@ -54,7 +57,11 @@ export function fetchesOf(
 }
 
 /**
- * Plans the next step of a release's image fetch: it records the progress, fails the release, or completes the fetch.
+ * Plans the next step of a release's image fetch. The cases, in order:
+ * - The stack was removed during the fetch: cancel the release.
+ * - An image is unavailable: fail the release.
+ * - Some nodes are still fetching, and the fetch has neither timed out nor stalled (`isLate`): record the progress.
+ * - Otherwise the fetch is over: store the nodes that the update should prefer, and warnings about nodes that lack an image.
  * @param quietMs The time since the last report that showed progress.
  */
 export function planFetch(
@@ -120,8 +127,9 @@ function spreadWarning(view: View, fetch: ServiceFetch, reportOf: ReportOf): str
 }
 
 /**
- * Returns the nodes whose failed pulls are repeated: too few nodes have the image, but one has, so its tag is right.
- * A service's image that fails everywhere is not retried, so that a wrong tag fails at once. A job template's is: few nodes fetch it, perhaps one.
+ * Returns the nodes that should repeat their failed pull. Pulls are repeated if too few nodes have the image but at least one node has it,
+ * which proves that the tag is right. An image that has failed on every node is not retried, so that a wrong tag fails at once.
+ * A job template's image is retried even then, because only a few nodes fetch it, perhaps a single node.
  */
 export function nodesToRetry(fetch: ServiceFetch, reportOf: ReportOf): readonly string[] {
   const { serviceId, spec, requestedIds, needed } = fetch;
@@ -131,9 +139,11 @@ export function nodesToRetry(fetch: ServiceFetch, reportOf: ReportOf): readonly 
   return lacking.filter((id) => hasResult(reportOf(serviceId, id)));
 }
 
+/** Reports whether the node has finished its fetch, successfully or not. */
 export const hasResult = (report: FetchReport | undefined): boolean =>
   report !== undefined && report.state !== 'fetching';
 
+/** Returns the changes that end a release as failed before it has changed the stack. */
 export const failUnapplied = (
   release: Release,
   failure: ReleaseFailure,
@@ -145,7 +155,7 @@ export const failUnapplied = (
 
 /**
  * Returns the progress of one service's image fetch.
- * @param isQuiet Whether no node has reported progress for a while, so that those that have not responded are skipped.
+ * @param isQuiet Whether no node has reported progress for a while. Nodes that have not responded are then skipped.
  */
 function standingOf(
   view: View,
@@ -182,8 +192,8 @@ function standingOf(
     ? platformText(spec)
     : failed.length === reports.length && failed[0]?.error;
   const config = isRollback ? spec.RollbackConfig : spec.UpdateConfig;
-  // That fails the release before it changes anything, unless the service has `failure_action: continue`. The automatic rollback of a
-  // failed release always continues, because it has no working version to protect.
+  // An unavailable image fails the release before the release changes anything, unless the service has `failure_action: continue`.
+  // The automatic rollback of a failed release always continues, because there is no working version left to protect.
   if (error && isUnapplied && config?.FailureAction !== 'continue')
     return { name, state: 'failed', text: `${image}: ${error}` };
   const nodes = `${here.length} of ${counted(requestedIds.length, 'node')}`;

@@ -15,22 +15,28 @@ import { serviceStandings, siteStandings, type Standing } from './standing.ts';
 import { hasOnlyWatchedTasks } from './watched.ts';
 
 /*
- * How a running release ends. The rules:
+ * Decides how a running release (a deploy or rollback of a stack) ends. The rules:
  *
- * 1. It succeeds when all its services have run for a few seconds, and their sites respond. A repeat does not watch the same tasks again.
- * 2. It fails early only for a fault that waiting cannot fix, such as a paused update. Everything else gets until the deadline.
- * 3. A missing certificate never fails it: the domain's DNS record may follow later, and a rollback would not bring one.
- * 4. If only excused services keep it from succeeding, it fails but keeps its changes. The others must first pass rule 1.
- * 5. Services that it prunes are removed only when it keeps its changes, so that a rollback can restore them.
- * 6. All its times are stored, so a new leader continues it.
+ * 1. A release succeeds when all its services have run for a few seconds, and their sites (proxied hostnames) respond. A repeat skips those
+ *    seconds if an earlier release has already watched the same tasks.
+ * 2. A release fails early only for a fault that waiting cannot fix, such as a paused update. Other problems get until the deadline.
+ * 3. A missing certificate never fails a release: the domain's DNS record may follow later, and a rollback would not supply a certificate.
+ * 4. If only excused services prevent success, the release fails but keeps its changes. The other services must first pass rule 1.
+ * 5. Services that `--prune` removes are deleted only when the release keeps its changes, so that a rollback can restore them.
+ * 6. All timestamps are stored in the release, so that a new leader can continue the release.
  *
  * A repeat is a deploy that changes nothing. An excused service already lacked replicas, and the release did not change it (excuses.ts).
+ * A `Standing` is the state (done, waiting or failed) of one service or site. A release is "good" if a rollback may return to it.
+ * `release.work` holds the settings of a running release, and `release.undone` is set when a failed release is rolled back automatically.
  */
 
 /**
- * The times of a release, ms. It is checked every `poll`. A result counts when it has lasted for `stable`, because a task may exit soon.
- * A rollback begins after `logs`, in which clients read the logs of the failed tasks, and may take `undo`.
- * Certificates and the first checks of sites are awaited for `sites`.
+ * The durations of a release, ms:
+ * - `poll`: the interval between two checks of the release.
+ * - `stable`: how long success or failure must last before it counts, because a task may exit soon after its start.
+ * - `logs`: the delay before an automatic rollback, in which clients read the logs of the failed tasks.
+ * - `undo`: the time limit of an automatic rollback.
+ * - `sites`: how long certificates and the first checks of sites are awaited.
  */
 export const releaseTimeMs = {
   poll: 200,
@@ -40,6 +46,7 @@ export const releaseTimeMs = {
   sites: 90_000,
 } as const;
 
+/** The snapshot of an empty stack. */
 export const noContent: StackContent = { services: [], files: [], networks: [] };
 
 /** Returns the change that ends a release with this outcome, and clears the fields that only a running release needs. */
@@ -62,9 +69,9 @@ export const endRelease = (
   });
 
 /**
- * Returns the release's present deadline, and the changes that store it. The time limit pauses while old tasks finish their requests,
- * because visitors decide how long that takes. It restarts whenever an updated member of a replicated database comes up, because members
- * are updated one at a time.
+ * Returns the release's present deadline, and the changes that store the deadline. Two things postpone it:
+ * - The clock stops while old tasks drain, that is, finish their open requests, because visitors decide how long that takes.
+ * - The time limit restarts whenever an updated member of a replicated database comes up, because members are updated one at a time.
  */
 export function deadlineOf(view: View, release: Release, now: number) {
   const { id, stack, drainingSince, outcome, undone, work } = release;
@@ -88,12 +95,16 @@ const lastMemberUpAt = (view: View, services: readonly Service[]): number =>
     .filter(({ byUpdate }) => byUpdate)
     .reduce((last, { runningAt = -Infinity }) => Math.max(last, runningAt), -Infinity);
 
+/** Returns the standings that are in any of these states. */
 export const inStates = (
   all: readonly Standing[],
   ...states: readonly string[]
 ): readonly Standing[] => all.filter(({ state }) => states.includes(state));
 
-/** Records when the services have begun to run or to fail, and returns whether either has lasted long enough to count. */
+/**
+ * Returns the changes that record since when all services have run, and since when something has been failing.
+ * `hasRun` and `hasFailed` tell whether the respective condition has lasted for `releaseTimeMs.stable`.
+ */
 export function trackStability(
   release: Release,
   isRunning: boolean,
@@ -116,7 +127,7 @@ export function trackStability(
  * @param ranMs how long all its services have run
  */
 function awaitedSites(view: View, stack: string, ranMs: number, now: number): readonly Standing[] {
-  // until the services are stable, a site's status may be that of the tasks before
+  // Until the services are stable, a site's status may still describe the previous tasks.
   if (ranMs < releaseTimeMs.stable) return [];
   const awaitsCertificates = ranMs < releaseTimeMs.sites;
   return siteStandings(view, stack, now).filter(
@@ -141,7 +152,7 @@ export function stabilityText({ runningSince }: Release, now: number): string | 
   return `verifying that the services stay up for ${releaseTimeMs.stable / 1_000} s`;
 }
 
-/** Returns the excused services for which the release stops waiting. It waits for them until the deadline, or until one has failed. */
+/** Returns the excused services that the release no longer waits for. It waits until the deadline, or until an excused service fails. */
 function excusedToSkip(view: View, release: Release, open: readonly Standing[], now: number) {
   const isLate = now >= (release.deadline ?? 0);
   if (!isLate && inStates(open, 'failed').length === 0) return [];
@@ -171,7 +182,7 @@ export function watchRelease(view: View, release: Release, now: number): readonl
       ? succeed(view, release, now)
       : excuse(view, release, failureOf(now < deadline ? 'failed' : tooSlow, excused), now);
 
-  // A final fault has lasted. If the services run, it can only be that of a site.
+  // A fault that waiting cannot fix has lasted long enough. If all services run, the fault must be in a site.
   if (hasFailed) return fail(view, release, hasRun ? 'cannot be reached' : 'failed', failed, now);
 
   // Whatever is still open may only be slow.
@@ -217,14 +228,16 @@ function isGoodDespite(
 ): boolean {
   const { stack } = release;
   const names = failure.services.map(({ name }) => name);
-  // a broken version must not become a target of rollbacks just because it was deployed twice
+  // An excused service must have the same version as in the last good release. Otherwise a broken version would become a rollback target
+  // just because it was deployed twice.
   const lastGood = historyOf(view, stack).findLast(isGood);
   const proven = lastGood?.content ?? noContent;
   if (driftedIn(proven, contentOf(view, stack)).some(({ name }) => names.includes(name)))
     return false;
   const predecessor = predecessorOf(view, release);
   if (predecessor !== undefined && isGood(predecessor)) return true;
-  // The failed predecessor may have broken these services by changing others, and this release may still have that change.
+  // The failed predecessor may have broken the excused services by changing other services, and this release may still have that change.
+  // So each excused service must have been excused in the last good release too, or must lack only nodes to run on.
   return servicesOf(view, stack)
     .filter(({ spec }) => names.includes(spec.Name))
     .filter(({ spec }) => !(lastGood && staysExcused(view, lastGood, spec.Name, now)))
@@ -256,6 +269,7 @@ function excuse(
   ];
 }
 
+/** Builds the stored form of a failure: a summary (`what`), and the services or sites that caused it. */
 export const failureOf = (what: string, causes: readonly Standing[]): ReleaseFailure => ({
   what,
   services: causes.map(({ name, text, awaitsVolume }) => ({

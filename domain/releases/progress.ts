@@ -11,6 +11,7 @@ import { isMemberSpec } from '../spec/labels/quorum.ts';
 import { hasCompleted, hasExited, hasFailed, type ObservedService } from './observed-service.ts';
 import { isResting, serviceStatusOf } from './service-status.ts';
 
+/** Whether a deploy of one service has finished, with the text for the user. */
 export interface ServiceProgress {
   readonly state: 'done' | 'waiting' | 'failed';
   readonly text: string;
@@ -27,14 +28,17 @@ interface ProgressOptions {
 
 const inParentheses = (text: string | undefined): string => (text ? ` (${text})` : '');
 
-/** Returns why the newest of these tasks has failed, or else that one has exited. */
+/** Returns the error of the newest failed task. If tasks have only exited cleanly, returns a text that says so. */
 function lastExitText(tasks: readonly Task[]): string | undefined {
   const ended = tasks.filter(hasExited).sort((a, b) => b.meta.createdAt - a.meta.createdAt);
   const failed = ended.find(hasFailed);
   return failed ? failed.status.err : ended[0] && 'a task exited with code 0';
 }
 
-/** Returns whether a deploy of the service is done, has failed or must wait, and why. */
+/**
+ * Returns whether a deploy of the service is done, has failed or must wait, and why.
+ * In the service's status, `TaskReason` describes only the tasks, and `Reason` also takes the service's update into account.
+ */
 export function progressOf(
   observed: ObservedService,
   options: ProgressOptions = {},
@@ -58,7 +62,7 @@ export function progressOf(
   // A service that has rolled itself back runs well, but not in the version that was deployed.
   const hasRolledBack = update?.state === 'rollback_completed' && !options.isRollback;
   if (Reason === 'paused' || hasRolledBack) {
-    // The message keeps Swarm's words, which programs match. They name only a task's ID, so the cause is added.
+    // The update's message keeps Swarm's wording, because programs match it. That wording names only a task ID, so the cause is appended.
     const { state, message = `update ${state}`, startedAt = 0 } = update ?? {};
     const ofUpdate = tasks.filter(({ meta }) => meta.createdAt >= startedAt);
     const why = inParentheses(lastExitText(ofUpdate) ?? status.Error);
@@ -76,19 +80,19 @@ function replicaProgressOf(
   const latest = slots.map(([task]) => task);
   // Such a task listens only on an address that the proxy cannot reach, such as 127.0.0.1. Waiting does not fix that.
   const dead = latest.find(isDeadRoute);
-  // A rollback replaces such a task, so it is no reason to give up on one.
+  // A rollback is about to replace such a task, so the task does not fail a rollback.
   if (dead !== undefined && !isRollback) return { state: 'failed', text: dead.status.err ?? '' };
   const text = `${Running}/${Desired} running${Exited > 0 ? `, ${Exited} complete` : ''}`;
   const cause = inParentheses(error);
   const runsWithError = latest.find(({ status }) => status.state === 'running' && status.err);
   const remark = inParentheses(runsWithError?.status.err);
   if (Reason === 'updating' || Reason === 'rolling-back') {
-    // The error of one member of a replicated database does not say why the others wait.
+    // For a replicated database, both texts are shown, because one member's error does not explain why the other members wait.
     const gateText = inParentheses(gate);
     const why = isMemberSpec(service.spec) ? gateText + cause : cause || gateText;
     return { state: 'waiting', text: `${text}, updating${why || remark}` };
   }
-  // A restart loop takes several exits to show, and its service runs between them.
+  // A restart loop is recognized only after several exits, and the service runs between them. So any crashing replica means waiting.
   if (replicas.some(isCrashing)) {
     const doubt = Reason === 'restart-loop' ? ', restart loop' : ', after a crash';
     const why = cause || inParentheses(lastExitText(tasks));
@@ -99,6 +103,7 @@ function replicaProgressOf(
     : { state: 'waiting', text: text + (cause || remark) };
 }
 
+/** A warning about tasks that have exited and will not restart. */
 export interface FinalExits {
   /** The rest of a sentence that begins with the service's name. */
   readonly what: string;

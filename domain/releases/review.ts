@@ -27,17 +27,24 @@ import { isSwitchedOff } from './switched-off.ts';
 
 /**
  * Keeps a stack's history accurate after its release has ended, so that a rollback finds the last version that ran well.
- * It marks releases that enter a restart loop later, and records drift: changes that were made outside a deploy.
+ * The review marks releases that enter a restart loop later, and records "drift": changes that were made outside a deploy.
+ *
+ * A release is "good" if a rollback may return to it. An "excused" service was already broken before the release, which did not change it.
+ * An "early" crash happens within `earlyCrashMs` after the release has ended. The review maintains these fields of the current release:
+ * - `loop`: the restart-loop mark. It names a service that crashes repeatedly, and makes rollbacks skip the release.
+ * - `suspect`: a service that has crashed early, but is not in a restart loop yet.
+ * - `drifts`: snapshots of the drifted stack that have run well.
  */
 
 /**
- * The interval of the review, and how long a release or drift must run to count as good, ms.
- * Nobody watches a change by the docker CLI, so it has to run for longer than a release. So does a paused update.
+ * The interval of the review (`poll`), and how long a release or a drift must run to count as good, ms. Nobody watches a change that was
+ * made with the docker CLI, so a drift has to run for longer than a release. A paused update also has to run for the longer time.
  */
 export const reviewMs = { poll: 5_000, release: 5_000, drift: 60_000 } as const;
 /** How many drifted versions are retained: the present one, and the one that a rollback would return to. */
 export const driftsRetained = 2;
 
+/** Reviews the stack's current release. Returns the changes to that release, and when to review it again. */
 export function planReview(view: View, stack: string, now: number): Plan {
   const current = currentOf(view, stack);
   if (current === undefined) return { changes: [] };
@@ -74,7 +81,7 @@ function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): rea
     .map(({ spec }) => spec.Name);
 }
 
-/** Returns the first crashing service of a good release, unless a rollback past that release would not change it. */
+/** Returns the first crashing service of a good release. Excused services that a rollback would not change are skipped. */
 function culpritOf(
   view: View,
   release: Release,
@@ -90,7 +97,9 @@ function culpritOf(
 
 /**
  * Returns the restart-loop mark that makes rollbacks skip a release, or undefined if it needs none.
- * The mark is cleared if the same version runs again, because the cause then was outside of it.
+ * - A service is crashing: the mark is set, or stays.
+ * - The suspect or the marked service was scaled to 0, which only hides the fault: the mark is set, or stays.
+ * - The marked service has recovered in the same version: the mark is cleared, because the cause was not in that version.
  */
 export function loopMarkOf(
   view: View,
@@ -150,7 +159,7 @@ const lacksNodes = (view: View, service: Service, now: number): boolean =>
   replicasIn(view, service, now).some(isUnknown) ||
   (!runsItsSpec(view, service, now) && lacksOnlyNodes(view, service, now));
 
-/** Reports whether a deploy of the same version has failed only for services that lack nodes. */
+/** Reports whether the release is a deploy that changed nothing, and has failed only because its services lack nodes to run on. */
 export function isStrandedRepeat(view: View, { isRepeat, failure }: Release, now: number): boolean {
   if (!isRepeat || failure === undefined) return false;
   return failure.services.every(({ name }) => {
@@ -182,7 +191,7 @@ function reviewRelease(view: View, release: Release, now: number): Verdict {
   return 'settled';
 }
 
-/** Reviews a drifted stack. Drift is recorded once it has run well, because a later fault or change would leave no trace of that. */
+/** Reviews a drifted stack. A drift is recorded as soon as it has run well, because a later fault or change would erase the evidence. */
 function reviewDrift(
   view: View,
   { stack, drifts = [] }: Release,

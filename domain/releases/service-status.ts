@@ -1,4 +1,7 @@
-// The one rule for a service's status. Only managers apply it. Clients request the result with `service.status` or `service.health`.
+// Computes a service's status. Only managers do that; clients request the result with `service.status` or `service.health`.
+// An `ObservedService` has three views of the tasks: `tasks` is the flat list, `slots` has each replica's tasks with the newest first,
+// and `replicas` has each replica's health. The health of a replica on a lost node is `unknown`.
+// The status has two reasons: `TaskReason` describes only the tasks, and `Reason` also takes the service's update into account.
 
 import type { ServiceStatus } from '../model/api-service.ts';
 import {
@@ -58,7 +61,7 @@ export function serviceStatusOf(
     Spec: spec,
     ServiceStatus: taskTally(spec.Mode, service, tasks),
   });
-  // Replicas on live nodes speak for the service, if it has any.
+  // Replicas on lost nodes are ignored, unless all replicas are on lost nodes.
   const judged = areAllUnknown(replicas) ? replicas : replicas.filter((one) => !isUnknown(one));
   const hasLoop = judged.some(({ state, loop }) => state !== 'ended' && loop.length > 0);
   const exited = slots.filter(([latest]) => hasCompleted(latest)).length;
@@ -98,7 +101,10 @@ function errorIn(slots: readonly TaskHistory[], hasLoop: boolean): string | unde
   return suspects.find((task) => task?.status.err)?.status.err;
 }
 
-/** Returns the time until all replicas have run for `--update-monitor`, ms. All tasks count, because any later change ends an update. */
+/**
+ * Returns the time until all replicas have run for `--update-monitor`, ms. All tasks count, not only the tasks of the present update,
+ * because any later change of the service ends an update.
+ */
 function remainingMonitorMs({ spec }: Service, replicas: readonly Health[]): number {
   const monitorMs = (spec.UpdateConfig?.Monitor || 5e9) / 1e6 + reportMs;
   return replicas
@@ -127,7 +133,7 @@ function taskReasonOf(
   { running, desired, exited, leaving, hasLoop }: TaskFacts,
 ): TaskReason {
   const { spec } = service;
-  // A template is like a service with 0 replicas. A code of its own would break programs that handle every code.
+  // A job template is reported like a service with 0 replicas. A new reason code would break programs that handle every existing code.
   if (isJobTemplate(spec)) return 'running';
   if (spec.Labels['natswarm.schedule'] !== undefined) return 'scheduled';
   const outcome = isJob(service) ? jobEndOf(service)?.outcome : undefined;
@@ -145,7 +151,7 @@ function taskReasonOf(
   const isDelayed = spec.Mode.Global && down.some((task) => task.desired === 'ready');
   if (serving + finished >= desired && !isDelayed)
     return finished > 0 && (serving < desired || serving === 0) ? 'exited' : 'running';
-  // A replacement is written before its predecessor is shut down, so a slot whose latest task has ended gets none.
+  // A replacement is stored before its predecessor is shut down. So if a slot's latest task has ended, no replacement will follow.
   if (MaxAttempts > 0 && ended.some(hasFailed)) return 'failed';
   if (Condition === 'none' && !ended.every(hasCompleted)) return 'stopped';
   if (isJob(service) && slots.some(([latest]) => isRunning(latest))) return 'in-progress';

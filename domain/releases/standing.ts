@@ -35,7 +35,11 @@ import { progressOf, type ServiceProgress } from './progress.ts';
 import { slowStepOf } from './slow-step.ts';
 import { hidesFault } from './switched-off.ts';
 
-/** Computes the progress of a release. A standing is the state (done, waiting or failed) of one service or site, with its explanation. */
+/**
+ * Computes the progress of a release. A "standing" is the state (done, waiting or failed) of one service or site, with its explanation.
+ * A "site" is a proxied hostname. A "gate" is a condition that an update waits for by design, such as a maintenance window or a canary.
+ * `isActive` and `isPaused` refer to the service's update.
+ */
 
 export interface Standing extends ServiceProgress {
   readonly name: string;
@@ -145,7 +149,10 @@ const awaitsPeersRollback = (view: View, { spec }: Service): boolean =>
     ({ updateStatus }) => updateStatus?.state === 'rollback_started',
   );
 
-/** Returns the progress of each of the release's services. A rollback runs no jobs, and so waits for none. */
+/**
+ * Returns the progress of each of the release's services. A rollback runs no jobs, so it does not wait for jobs, but it does wait for
+ * the nodes that still stop replaced tasks. With `ignoresPause`, a service with a paused update is judged by its tasks alone.
+ */
 export function serviceStandings(
   view: View,
   release: Release,
@@ -160,7 +167,7 @@ export function serviceStandings(
     .filter((service) => undone ?? !work?.pruned.includes(service.id))
     .filter((service) => !(isRollback && isJob(service)))
     .map((service) => {
-      // A rolled-back update fails the release, unless that is a rollback itself, or the update began before it.
+      // A rolled-back update fails the release, unless the release is itself a rollback, or the update began before the release.
       const isEarlierUpdate = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
       const acceptsRollback = isRollback || isEarlierUpdate;
       const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
@@ -199,7 +206,10 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
 /** A routed task that has not passed its start after this time may never do so, ms. */
 const heldMs = 60_000;
 
-/** Reports whether the service's update is replacing tasks, and no new one has failed, lacks a node, or has long kept its route waiting. */
+/**
+ * Reports whether the service's update is in progress and not stuck. The update is stuck if a new task has exited by itself, cannot be
+ * scheduled, or has been `starting` with an error message for `heldMs`.
+ */
 export function isProgressing(view: View, name: string, now: number): boolean {
   const service = view.serviceByName(name);
   const isHeld = ({ status: { state, err }, meta }: Task): boolean =>
@@ -229,8 +239,9 @@ export function stoppingNodes(view: View, stack: string): readonly Standing[] {
     }));
 }
 
+/** The standing of a proxy route. */
 export interface SiteStanding extends Standing {
-  /** It waits for a certificate or a first check. That never fails a release. */
+  /** The site only waits for its certificate or its first check. That wait never fails a release. */
   readonly isPending?: true;
 }
 

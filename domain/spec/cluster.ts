@@ -31,6 +31,7 @@ const externalCaType = struct('swarm.ExternalCA', {
   Options: omitEmpty(stringMap),
   CACert: always(textType()),
 });
+/** The wire format of Docker's Swarm.Spec. */
 export const clusterType = struct('swarm.Spec', {
   Name: always(textType()),
   Labels: always(stringMap),
@@ -213,8 +214,9 @@ function specFrom(input: unknown, base: ClusterSpec): { spec: ClusterSpec; ca: C
 }
 
 /**
- * Merges `input` (Swarm.Spec as sent) into the defaults for a new cluster, or into `base` for an existing one. A new cluster has its own
- * root and key; external CAs sign for it if they have that root, or after a rotation to theirs.
+ * Merges `input` (Swarm.Spec as sent) into the defaults for a new cluster, or into `base` for an existing cluster. Throws if `input` has a
+ * signing certificate or key, because a new cluster generates its own root CA. External CAs can sign for the cluster if they have the
+ * same root, or after the cluster has rotated to their root.
  */
 export function clusterSpecForInit(input: unknown, base = clusterDefaults): ClusterSpec {
   const { spec, ca } = specFrom(input, base);

@@ -54,6 +54,7 @@ export const satisfiesLabel = 'natswarm.satisfies';
 /** A constraint that no node meets. It stops a global service that a release is about to remove. */
 export const prunedConstraint = 'node.id==pruned';
 
+/** Returns a constraint as `natswarm.satisfies` lists it: in lower case and without spaces around the operator. */
 export const constraintText = ({ key, operator, value }: Omit<Constraint, 'matches'>): string =>
   `${key}${operator}${value}`.toLowerCase();
 
@@ -70,7 +71,7 @@ function matcher(key: string, operator: Constraint['operator'], value: string): 
   if (isEqual === undefined) return () => false;
   const name = nameIn(key.toLowerCase(), value);
   if (name === undefined || !wantsEqual) return (node) => isEqual(node) === wantsEqual;
-  // `==` does not match a hostname or address that another node had first (`borrowed`), so that no node can take that one's tasks.
+  // `==` does not match a hostname or address that another node had first (`borrowed`), so a node cannot attract tasks by copying a name.
   return (node) => isEqual(node) && node.borrowed?.includes(name) !== true;
 }
 

@@ -1,4 +1,4 @@
-/** Secrets and configs as clients send them, and references of services to them (swarm-compat §3.2, §4.11). */
+/** Decodes and validates "dependencies", meaning secrets and configs, and services' references to them (swarm-compat §3.2, §4.11). */
 import type { DependencyKind, DependencySpec } from '../model/dependency.ts';
 import type { ConfigReference, ContainerSpec, FileTarget, SecretReference } from '../model/spec.ts';
 import {
@@ -33,6 +33,7 @@ export const bytesMax: Readonly<Record<DependencyKind, number>> = {
 };
 const nameForm = /^[a-zA-Z0-9](?:[\w.-]{0,62}[a-zA-Z0-9])?$/;
 
+/** Converts a request body to the stored spec, and throws Docker's errors. `checkData` checks the data's size separately. */
 export function dependencySpecFrom(
   kind: DependencyKind,
   input: unknown,
@@ -60,6 +61,7 @@ export function dependencySpecFrom(
   };
 }
 
+/** Throws if the base64-encoded data is empty or too large. A secret with a driver has no data to check. */
 export function checkData(
   kind: DependencyKind,
   { Data, Driver }: Pick<DependencySpec, 'Data' | 'Driver'>,
@@ -71,6 +73,7 @@ export function checkData(
     throw invalid(`${kind} data must be larger than 0 and less than ${bytesMax[kind]} bytes`);
 }
 
+/** A container's reference to a secret or a config, in one shape for both kinds. */
 export interface Reference {
   readonly kind: DependencyKind;
   readonly id: string;
@@ -78,6 +81,7 @@ export interface Reference {
   readonly file: FileTarget | undefined;
 }
 
+/** Returns a container's references to secrets, followed by its references to configs. */
 export const referencesOf = ({
   Secrets = [],
   Configs = [],
@@ -100,12 +104,14 @@ export const referencesOf = ({
   ),
 ];
 
+/** Returns the absolute path at which the container sees the secret or config. */
 export const pathOf = ({ kind, file }: Reference): string => {
   const name = file?.Name ?? '';
   if (name.startsWith('/')) return name;
   return kind === 'secret' ? `/run/secrets/${name}` : `/${name}`;
 };
 
+/** Throws Docker's error for an incomplete reference, or for two references of one kind with the same target. */
 export function checkReferences(container: ContainerSpec): void {
   for (const { File, Runtime } of container.Configs ?? []) {
     if (Runtime !== undefined) throw notSupportedYet('configs as credential specs (Windows) are');

@@ -114,6 +114,7 @@ function checkOwnName(name: string): void {
     );
 }
 
+/** Returns Docker's error for a network name that is taken. */
 export const existsFault = (name: string): Fault =>
   daemonFault('AlreadyExists', `network with name ${name} already exists`);
 
@@ -191,7 +192,7 @@ function checkOptions(wire: Wire): void {
   for (const [name, { least, most }] of Object.entries(numberOptions)) {
     const value = Object.hasOwn(options, name) ? options[name] : undefined;
     if (value === undefined) continue;
-    // The option for VXLAN identifiers (VNIs) lists one for each subnet. One more is read, to detect a list that is too long.
+    // The option for VXLAN identifiers (VNIs) lists one VNI per subnet. One extra item is read, to detect a list that is too long.
     const numbers = name === vniOption ? value.split(',', subnets + 1) : [value];
     const isValid = (one: string): boolean =>
       /^\d{1,9}$/.test(one) && Number(one) >= least && Number(one) <= most;

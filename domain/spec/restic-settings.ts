@@ -8,8 +8,9 @@ import { invalid } from './faults.ts';
 
 export interface ResticSettings {
   /**
-   * The environments for restic, the present one first. The others are fallbacks, because a repository may have been created with an
-   * earlier password, under another name, or with the values as an earlier version parsed them.
+   * The sets of environment variables with which restic is tried, in order. The first set is the secret's current meaning. The other sets
+   * are fallbacks, because a repository may have been created with an earlier password, under another name, or with the values as an
+   * earlier natswarm version parsed them.
    */
   readonly readings: readonly [Labels, ...Labels[]];
   /** PEM certificates of a private CA; '' for none. */
@@ -22,7 +23,7 @@ const settingName =
 const certificate =
   /-----BEGIN CERTIFICATE-----[\s\w+/=\\]*?-----END CERTIFICATE-----(\\n|\s*(?=-----|["']))?/g;
 
-/** Returns a variable's value. One that looks like a comment is kept, because a repository may have been created with such a password. */
+/** Returns a variable's value. A value that looks like a comment is kept, because a repository may have such a password. */
 const valueIn = (raw: string): string => (/^\s+#/.test(raw) ? raw.trim() : envValue(raw));
 
 /** Returns a variable's value as earlier versions parsed it, with any trailing comment as a part of it. */
@@ -66,13 +67,14 @@ function environmentOf(variables: Labels, volume: string): Labels {
 const reservedByRest = ['config', 'data', 'index', 'keys', 'locks', 'snapshots'];
 
 /**
- * Returns the names that a volume's repository may have. A new repository gets the first. A name that the REST server reserves gets the
- * prefix `_`, with which no volume's name begins. Other servers of that protocol may have accepted the reserved name, and such a
- * repository stays in use.
+ * Returns the names that a volume's repository may have. A new repository gets the first name. If the REST server reserves the volume's
+ * name, the first name has the prefix `_`, as in `_data`; no volume name begins with `_`. The plain name follows as a fallback, because
+ * other servers of that protocol may have accepted it, and such a repository stays in use.
  */
 const repositoryNames = (base: string, volume: string): readonly [string, ...string[]] =>
   base.startsWith('rest:') && reservedByRest.includes(volume) ? [`_${volume}`, volume] : [volume];
 
+/** Matches each line of the secret that sets `RESTIC_PASSWORD`, and captures the value. */
 export const passwordLine = /^[ \t]*(?:export )?RESTIC_PASSWORD ?=(.*)$/gm;
 const passwordsMax = 16;
 
@@ -105,7 +107,8 @@ export function resticSettings(text: string, volume: string): ResticSettings {
   );
   if (roots.length === 0 && !(RESTIC_CACERT ?? AWS_CA_BUNDLE ?? '/').startsWith('/'))
     throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
-  // The fallbacks follow: the password as earlier versions parsed it, then the location too, then the secret's older password lines.
+  // Earlier natswarm versions parsed values "literally", including a trailing comment. The fallbacks are, in order: the literal password;
+  // the literal password with the literal location; and each older password line of the secret.
   const withLiteralPassword = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
   const location = literal['RESTIC_REPOSITORY'] ?? '';
   // Earlier versions refused a location that is only valid without its comment, so no repository can exist there.

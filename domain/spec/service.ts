@@ -44,6 +44,7 @@ import {
   updateConfigType,
 } from '../model/task-types.ts';
 
+/** The wire format of Docker's TaskSpec. An `always` field gets its zero value if absent, and a `pointer` field stays absent. */
 export const taskType = struct('swarm.TaskSpec', {
   ContainerSpec: pointer(containerType),
   PluginSpec: pointer(pluginType),
@@ -75,6 +76,7 @@ const modeType = struct('swarm.ServiceMode', {
   GlobalJob: pointer(struct('swarm.GlobalJob', {}), 41),
 });
 
+/** The wire format of Docker's ServiceSpec. */
 export const serviceType = struct('swarm.ServiceSpec', {
   Name: omitEmpty(textType()),
   Labels: always(stringMap),

@@ -15,21 +15,24 @@ export const backupLabels = {
 } as const;
 
 /**
- * `pause` and `stop` copy the files while their users are frozen or stopped, and `live` while they run. The others store a command's
- * output: a file, or a tar archive of the volume.
+ * `pause` and `stop` copy the volume's files while the containers that use the volume are frozen or stopped. `live` copies the files while
+ * those containers run. `dump` stores a command's output as a file, and `dump-tar` a command's output that is a tar archive of the volume.
  */
 export const backupMethods = ['pause', 'stop', 'live', 'dump', 'dump-tar'] as const;
 export type BackupMethod = (typeof backupMethods)[number];
 
+/** Reports whether the method copies the volume's files, rather than storing a command's output. */
 export const copiesFiles = (method: string | undefined): boolean =>
   method === 'pause' || method === 'stop' || method === 'live';
 
+/** The default retention policy. Each comma-separated item is a "keep rule", like restic's `--keep-daily 7`. */
 export const defaultKeep = 'last=3,daily=7,weekly=4,monthly=6';
 export const keepForm = 'a list such as last=3,hourly=24,daily=7,weekly=4,monthly=6,yearly=2';
 export const keepRulesIn = (text: string): readonly string[] => text.split(/(?:(?<!\s)\s+)?,\s*/);
 export const isKeepRule = (rule: string): boolean =>
   /^(last|hourly|daily|weekly|monthly|yearly)=[1-9]\d{0,3}$/.test(rule);
 
+/** What a backup job does, as read from its task spec. */
 export interface BackupPlan {
   /** The first of `volumes`. */
   readonly volume: string;
@@ -70,8 +73,8 @@ export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined
 }
 
 /**
- * Reports whether a backup has failed in a way that a retry would only repeat. The mark counts only for backups, because a node could
- * otherwise keep any service from being restarted elsewhere.
+ * Reports whether a backup has failed in a way that a retry would only repeat. The node reports that with `status.isFinal`. The flag counts
+ * only for backups, because a node could otherwise keep any service from being restarted elsewhere.
  */
 export const hasFailedForGood = ({ spec, status }: Pick<Task, 'spec' | 'status'>): boolean =>
   status.isFinal === true && backupPlanOf(spec) !== undefined;
@@ -80,6 +83,7 @@ export const hasFailedForGood = ({ spec, status }: Pick<Task, 'spec' | 'status'>
 export const volumesSavedBy = (spec: TaskSpec | undefined): readonly string[] =>
   backupPlanOf(spec)?.volumes.map(({ name }) => name) ?? [];
 
+/** Throws if a service has backup labels on its container, but is not a valid backup job. */
 export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): void {
   const { Labels: labels = {}, Secrets = [] } = TaskTemplate.ContainerSpec;
   if (!Object.values(backupLabels).some((name) => Object.hasOwn(labels, name))) return;

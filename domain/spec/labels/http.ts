@@ -1,4 +1,7 @@
-/** The routes of the HTTPS proxy. These values end up in Traefik's rules, so their character sets are narrow. */
+/**
+ * Parses the labels that define a service's routes in the HTTPS proxy. `natswarm.http.OPTION` configures the main route, and
+ * `natswarm.http.NAME.OPTION` a further, named route. The values end up in Traefik's rules, so only few characters are allowed.
+ */
 import { durationWithin } from '../../common/duration.ts';
 import { entryIn } from '../../common/maps.ts';
 import type { RouteOptions } from '../../model/proxy.ts';
@@ -36,8 +39,9 @@ export interface HttpRoute {
   readonly path: string;
   /** The container port; undefined if it is detected automatically. */
   readonly port: number | undefined;
-  /** The names of the secrets with its certificate and with its users. */
+  /** The name of the secret with the route's TLS certificate. */
   readonly secret: string | undefined;
+  /** The name of the secret with the htpasswd file for basic authentication. */
   readonly auth: string | undefined;
   /** The path of its probe, or `none`. */
   readonly probe: string | undefined;
@@ -76,6 +80,7 @@ export const httpLabelsIn = (labels: Labels): readonly string[] =>
 const portIn = (text: string): number | undefined =>
   /^[1-9]\d*$/.test(text) && Number(text) <= 65_535 ? Number(text) : undefined;
 
+/** Returns the valid ports in `natswarm.http.expose`, which stands for Compose's `expose`. */
 export const exposedIn = (labels: Labels): readonly number[] =>
   itemsOf(labels, httpLabels.expose).flatMap((text) => portIn(text) ?? []);
 
@@ -122,7 +127,7 @@ const forms = {
   flag: oneOf('true', 'false'),
 } as const;
 
-/** Parses the route with this name. It is followed by a second route that redirects to it, if its labels request one. */
+/** Parses the route with this name. With `redirect-from`, a second route follows that redirects to the first. Without a host: `[]`. */
 function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
   /** Reads an option from the route's own label, or else from the main route's. `unset` is the value that turns the option off. */
   const read = <T>(option: Option, [parse, expected]: Form<T>, unset?: string): T | undefined => {

@@ -1,4 +1,4 @@
-/** How a service scales by its load, from labels, because Docker's spec has no fields for it. */
+/** Parses and validates a service's autoscaling settings. They are labels, because Docker's spec has no fields for them. */
 import { durationWithin } from '../../common/duration.ts';
 import { limits } from '../../common/limits.ts';
 import { usesMesh } from '../../model/ports.ts';
@@ -24,7 +24,7 @@ export const scaleLabels = Object.values(names);
 
 export type Measure = 'cpu' | 'memory';
 
-/** A measure with the use that a task should have on average. */
+/** One autoscaling target: on average, each task should use `share` times `reserved` of the measure. */
 export interface ScaleTarget {
   /** What is measured. `load` is the service's custom metric. */
   readonly measure: Measure | 'load' | 'connections';
@@ -36,6 +36,7 @@ export interface ScaleTarget {
   readonly isOfService?: boolean;
 }
 
+/** A service's autoscaling settings: the bounds of its replica count, and its targets. */
 export interface ScaleRule {
   /** The fewest replicas. With 0, the service scales to zero when it has no connections (`idleMsOf`). */
   readonly min: number;
@@ -79,6 +80,7 @@ export interface LoadSource extends ProbeUrl {
   readonly metric: string | undefined;
 }
 
+/** Returns where nodes fetch the service's custom metric, or undefined if the service has no valid `natswarm.scale.url`. */
 export function loadSourceOf(labels: Labels): LoadSource | undefined {
   const url = probeUrlIn(labelOf(labels, names.url) ?? '');
   return url && { ...url, metric: labelOf(labels, names.metric) };
@@ -110,7 +112,7 @@ const scalesToZero = (labels: Labels): boolean =>
 
 /** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
 export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
-  // The maximum is required, except for a service that scales to zero: that one has at most one replica by default.
+  // The maximum is required, except for a service that scales to zero, whose default maximum is one replica.
   const max = countIn(labelOf(spec.Labels, names.max) ?? (scalesToZero(spec.Labels) ? '1' : ''));
   if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
   const resourceTargets = (['cpu', 'memory'] as const).flatMap(
@@ -188,6 +190,7 @@ function checkConnectionLabels(spec: RuledSpec): void {
     );
 }
 
+/** Throws for autoscaling labels that are invalid, incomplete, or do not fit the service's spec. */
 export function checkScaleLabels(spec: RuledSpec): void {
   const { Labels, Mode, TaskTemplate } = spec;
   const given = scaleLabels.find((name) => labelOf(Labels, name) !== undefined);

@@ -20,6 +20,7 @@ export const volumeLabels = {
 const policies = ['pinned', 'prefer', 'any'] as const;
 export type VolumePolicy = (typeof policies)[number];
 
+/** Returns the policy in the label `natswarm.volumes`, or undefined if the label is absent or invalid. */
 export const volumePolicyIn = (labels: Labels = {}): VolumePolicy | undefined =>
   policies.find((policy) => policy === wordOf(labels, volumeLabels.policy));
 
@@ -42,16 +43,19 @@ export const mayKeepAnonymous = (labels: Labels): boolean =>
 type Keeper = Pick<Task, 'serviceLabels' | 'run' | 'discardsData'>;
 
 /**
- * Reports whether a task keeps the anonymous volumes at data paths. A job's task (which has a `run`) does so only with the label
- * `keep`. The same holds if the service's or the swarm's present labels have turned the default off (`discardsData`).
+ * Reports whether a task keeps its anonymous volumes at data paths. With the label `keep`, it always does. Without the label, it keeps them
+ * by default, except for a job's task (which has a `run`), and a task with `discardsData`. That flag means that the service's or the
+ * swarm's current labels have turned the default off.
  */
 export const keepsData = ({ serviceLabels, run, discardsData }: Keeper): boolean =>
   keepsAnonymous(serviceLabels) ||
   (mayKeepAnonymous(serviceLabels) && run === undefined && !discardsData);
 
+/** Reports whether the task's anonymous volume at this container path is passed on to the replica's next task. */
 export const keepsAnonymousAt = (task: Keeper, path: string): boolean =>
   keepsAnonymous(task.serviceLabels) || (keepsData(task) && dataKindOf(path) !== undefined);
 
+/** Throws for invalid values of the `volumeLabels`. */
 export function checkVolumeLabels(labels: Labels): void {
   const { policy, peers, anonymous } = volumeLabels;
   if (Object.hasOwn(labels, policy) && volumePolicyIn(labels) === undefined)

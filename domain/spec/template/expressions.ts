@@ -18,8 +18,9 @@ export interface EvaluationResources {
 
 /** Evaluates expressions. `dot` is the current value, which a template writes as `.`, and `piped` is the result from the left of `|`. */
 export class Expressions {
-  /** The template that is evaluated and the node, for error texts. */
+  /** The name of the template that is being evaluated, for error texts. */
   template: string;
+  /** The syntax node that is being evaluated. Each step updates it, so that an error names the same position as in Go. */
   node: Placed | undefined;
   /** The variables that are known, the innermost last. */
   variables: { readonly name: string; value: Any }[];
@@ -56,6 +57,10 @@ export class Expressions {
     return found;
   }
 
+  /**
+   * Evaluates one stage of a pipeline. Its first operand decides how: a function (`len .X`), a field (`.A.B`), a variable (`$x.A`), a chain
+   * (fields of another operand, as in `(index . 1).A`), a pipeline in parentheses, or a literal. Only a function accepts arguments.
+   */
   #command(command: CommandNode, piped: Piped, dot: Any): Any {
     const [head, ...args] = command.operands as [Operand, ...Operand[]];
     this.#budget.spend(0);
@@ -201,6 +206,7 @@ export class Expressions {
     return this.#literal(node, dot);
   }
 
+  /** Returns the value if it fits the parameter's type, and throws otherwise. */
   #typed(value: Any, parameter: 'string' | 'any'): Any {
     if (parameter === 'any' || value?.kind === 'string') return value;
     if (value === undefined) throw this.error('invalid value; expected string');

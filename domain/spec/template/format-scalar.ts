@@ -1,4 +1,4 @@
-/** How Go's fmt prints strings and numbers. Each function returns undefined for a verb that does not fit. */
+/** Prints strings and numbers as Go's fmt does. A "verb" is a directive's letter, such as the `d` of `%5d`. */
 import { formatG, quote } from '../go-text.ts';
 import { CallError, unsupported } from './error.ts';
 import { codePoint } from './lex.ts';
@@ -10,8 +10,9 @@ export interface Directive {
   readonly flags: string;
   readonly width: number | undefined;
   readonly precision: number | undefined;
-  /** `%#v` writes values as Go's source would, `%+v` names the fields of structs; neither flag means anything else then. */
+  /** Set for `%#v`, which writes values in Go syntax. The `#` is then removed from `flags`. */
   readonly goSyntax?: boolean;
+  /** Set for `%+v`, which names the fields of structs. The `+` is then removed from `flags`. */
   readonly fieldNames?: boolean;
 }
 
@@ -51,6 +52,7 @@ function formatQuoted(text: string, format: Directive): string {
   return pad(has(format, '+') ? asciiOnly(quote(text)) : quote(text), format);
 }
 
+/** Formats a string, or returns undefined if the verb does not apply to strings. */
 export function formatString(whole: string, verb: string, format: Directive): string | undefined {
   const { precision } = format;
   const text = precision === undefined ? whole : charactersOf(whole).slice(0, precision).join('');
@@ -89,6 +91,7 @@ function formatCharacter(value: bigint, verb: string, format: Directive): string
   return pad(`'${ascii}'`, format);
 }
 
+/** Formats an integer, or returns undefined if the verb does not apply to integers. */
 export function formatInteger(
   { value, type }: Extract<Value, { kind: 'int' }>,
   verb: string,
@@ -141,6 +144,7 @@ function general(x: number, precision: number | undefined): string {
   return fixed.includes('.') ? fixed.replace(/\.?0*$/, '') : fixed;
 }
 
+/** Formats a float, or returns undefined if the verb does not apply to floats. Throws for `%x`, `%X` and `%b`, which are not supported. */
 export function formatFloat(value: number, verb: string, format: Directive): string | undefined {
   const size = Math.abs(value);
   const { precision } = format;

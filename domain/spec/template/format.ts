@@ -27,6 +27,7 @@ export function sprint(values: readonly (Value | Nil)[]): string {
   return out.text;
 }
 
+/** Formats values like Go's `Sprintln`: separated by spaces, and followed by a newline. */
 export function sprintln(values: readonly (Value | Nil)[]): string {
   const out = new Output();
   for (const [i, value] of values.entries())
@@ -123,6 +124,7 @@ function formatDirective(match: readonly (string | undefined)[], args: Arguments
 /** Returns the precision after a point. A point alone means 0, and an invalid or negative precision means none. */
 const precisionOf = (precision = 0): number | undefined => (precision >= 0 ? precision : undefined);
 
+/** Formats values like Go's `Sprintf`. As in Go, a wrong verb or argument count appears in the output, such as `%!d(MISSING)`. */
 export function sprintf(template: string, values: readonly (Value | Nil)[]): string {
   const args = new Arguments(values);
   const out = new Output();

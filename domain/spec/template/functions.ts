@@ -87,7 +87,7 @@ function length([first]: readonly Any[]): Any {
   );
 }
 
-/** Kinds that compare with their own kind only. */
+/** The scalar kinds. A scalar can be compared only with a value of the same kind. */
 const basic: ReadonlySet<Value['kind']> = new Set(['bool', 'int', 'float', 'string']);
 const basicKind = (value: Any): Value['kind'] | undefined =>
   value !== undefined && basic.has(value.kind) ? value.kind : undefined;

@@ -71,7 +71,7 @@ const character = /'(?:[^'\\\n]|\\[^\n])*'/y;
 const number =
   /[+-]?(?:0[xX][\da-fA-F_]*(?:\.[\da-fA-F_]*)?(?:[pP][+-]?[\d_]*)?|0[oO][0-7_]*(?:\.[0-7_]*)?|0[bB][01_]*(?:\.[01_]*)?|[\d_]*(?:\.[\d_]*)?(?:[eE][+-]?[\d_]*)?)i?/y;
 
-/** Signs whose token is their own kind. */
+/** The characters that are tokens by themselves. Such a token's kind is the character. */
 const signs: ReadonlySet<string> = new Set(['=', '|', '(', ')']);
 
 /** Returns the match of a sticky pattern at an offset, or undefined if there is none. */
@@ -127,7 +127,7 @@ class Lexer {
     }
   }
 
-  /** Reports whether the trim marker of `{{- ` is at this offset. A marker takes two characters, so a delimiter with one has four. */
+  /** Reports whether the `- ` of `{{- ` is at this offset. This trim marker has two characters, so a delimiter with a marker has four. */
   #startsTrimmed = (at: number): boolean => /^-[ \t\r\n]/.test(this.#source.slice(at, at + 2));
 
   /** Returns the length of the closing delimiter at an offset, including its trim marker, or 0 if there is none. */

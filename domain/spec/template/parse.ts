@@ -8,10 +8,12 @@ import { TokenReader } from './reader.ts';
 /** What ends a list of statements: `{{end}}`, `{{else}}`, or `{{else if` whose condition follows. */
 type Ending = 'end' | 'else';
 
+/** A recursive descent parser for one template source. The reader's `…Spaced` methods skip white space first. */
 export class Parser {
   readonly #reader: TokenReader;
   readonly #pipelines: PipelineParser;
   readonly #templates = new Map<string, List>();
+  /** How many `range` loops enclose the current position. `break` and `continue` need at least one. */
   #loops = 0;
 
   constructor(source: string, functions: Functions) {

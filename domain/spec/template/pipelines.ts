@@ -30,6 +30,10 @@ const valueKinds: ReadonlySet<Operand['kind']> = new Set([
   'string',
 ]);
 
+/**
+ * Parses pipelines such as `$x := .A | printf "%s"`. Each stage between `|` signs is a "command", which is a list of "operands".
+ * The reader's `…Spaced` methods skip white space first, and `untake` puts the last token back.
+ */
 export class PipelineParser {
   /** The declared variables, `$` first. Callers that open a scope remove its variables at the end. */
   variables: string[] = ['$'];
@@ -68,6 +72,7 @@ export class PipelineParser {
     };
   }
 
+  /** Parses a leading `$x :=`, `$x =` or `$i, $x :=`, if there is one, and adds the names to `variables`. */
   #declarations(where: string): Pick<Pipeline, 'variables' | 'isAssignment'> {
     const variables: string[] = [];
     while (this.#reader.peekSpaced().kind === 'variable') {

@@ -28,7 +28,11 @@ const dependencyKind = kindRow<Dependency>()({
   },
 });
 
-/** The kinds of stored objects. Store, log records, checkpoints and backups use this table. */
+/**
+ * The kinds of stored objects. The store, log records, checkpoints and backups use this table. Each entry of `indexes` returns the keys
+ * under which `view.where` finds an object, or undefined to leave the object out. `hasVersionOfSpec` makes the store record which version
+ * last wrote the object's spec.
+ */
 export const table = {
   actor: actorKind,
   client: kindRow<Client>()({
@@ -98,11 +102,13 @@ type Table = typeof table;
 
 export type Kind = keyof Table;
 export const kinds = Object.keys(table) as readonly Kind[];
+/** Maps each kind to the type of its objects. */
 export type ObjectOf = {
   [K in Kind]: Table[K] extends KindRow<infer T, infer _Index> ? T : never;
 };
 export type IndexOf<K extends Kind> = keyof Table[K]['indexes'] & string;
 
+/** All stored objects, by kind. */
 export type Objects = { readonly [K in Kind]: readonly ObjectOf[K][] };
 
 export const isKind = (name: unknown): name is Kind =>

@@ -18,13 +18,18 @@ import {
 } from '../../orchestration/volume-placement/directories.ts';
 import { historyBegun } from '../../orchestration/volume-placement/lifecycle.ts';
 
+// Finds a volume's backup jobs and tasks, and records finished backups in the volume's record (`Home`). "Recovery" is the feature that
+// `natswarm recovery enable` turns on; it manages backup jobs automatically. A "history" is the series of snapshots of the same data.
+
 /** Returns the volume's backup job that a user created, as opposed to one that recovery manages. */
 export const ownJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find((job) => !isManagedJob(job));
 
+/** Returns the volume's backup job that recovery manages. */
 export const managedJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find(isManagedJob);
 
+/** Reports whether the job has a schedule other than `never`. */
 export const hasSchedule = ({ spec }: Service): boolean =>
   (scheduleOf(spec)?.pattern ?? never) !== never;
 
@@ -32,6 +37,7 @@ export const hasSchedule = ({ spec }: Service): boolean =>
 export const scheduledJobOf = (view: View, volume: string): Service | undefined =>
   backupJobsOf(view, volume).find(hasSchedule);
 
+/** Returns the volume's scheduled backup job, or else any of its backup jobs. */
 export const backupJobOf = (view: View, volume: string): Service | undefined =>
   scheduledJobOf(view, volume) ?? backupJobsOf(view, volume)[0];
 
@@ -52,7 +58,7 @@ export const consentAdvice = 'run "natswarm recovery enable" again to include di
 
 /**
  * Reports whether a running backup may still remove the volume's expired snapshots. A backup that begins after a restore or a
- * verification was requested removes none (`skipsRetention`).
+ * verification was requested removes no snapshots (`skipsRetention`).
  */
 export const mayRemoveSnapshots = (view: View, volume: string): boolean =>
   backupTasksOf(view, volume).some(
@@ -89,7 +95,7 @@ export function repositorySecret(
   return { id: secret.id, name: secret.spec.Name, text };
 }
 
-/** Returns the name of the repository secret: the given one, else that of the volume's backup job, else that of recovery. */
+/** Returns the name of the repository's secret: `given`, else the backup job's secret, else recovery's secret. Throws if none exists. */
 export function secretOfBackups(view: View, volume: string, given: string): string {
   const ofJob = backupPlanOf(backupJobOf(view, volume)?.spec.TaskTemplate)?.secret;
   const secret = given || ofJob || recoveryOf(view)?.settings.secret;
@@ -121,7 +127,7 @@ export function backupFailureOf(view: View, volume: string): string | undefined 
 export const lastBackupWarningOf = (view: View, { id, backup }: Home): string | undefined =>
   backup?.warning && backupFailureOf(view, id) === undefined ? backup.warning : undefined;
 
-/** Returns the volume's record (`home`) with a completed backup task entered as its last backup, unless it has that or a later one. */
+/** Returns the volume's record with the completed task as its last backup, unless this backup or a later backup is already recorded. */
 function backedUp(view: View, home: Home, task: Task): Home {
   const { lastBackupAt = 0, backup } = home;
   const { at, err: warning } = task.status;

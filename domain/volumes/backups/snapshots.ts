@@ -7,14 +7,18 @@ import { utcTime } from '../../common/words.ts';
 /*
  * Decisions about the snapshots in one volume's repository.
  *
- * - A history is the snapshots of one piece of data, whose identity each of them carries. Retention never crosses histories.
+ * - A "run" is one execution of a backup. All snapshots that the run stores have the same tag `run`.
+ * - An "identity" (`dataId`, the tag `data`) identifies a volume's data, and changes when the volume is deleted and created again.
+ * - A "history" is the series of snapshots of the same data. Retention applies to each history separately.
  * - Data without snapshots begins a history only if the repository has no data, or with a user's consent.
- * - A node of version 60a07b41 gives snapshots no identity (`initialHistory`), and drops that of a volume that moves through it. If the
- *   swarm knows that the data is the same, it inherits the history: its snapshots then name the identities that they continue.
- * - A snapshot counts only when it is complete, which is known after restic has stored it. The tags that say so are added to it. Where
- *   that is impossible (restic needs an exclusive lock for it), a receipt carries them: a tiny snapshot of the same run.
- * - The first pass of a run is read while the volume's users run. That of the latest backup is kept as the parent of the next one. Those
- *   of failed runs since are kept as a last resort, and are restored only by their ID.
+ * - A node of version 60a07b41 stores snapshots without an identity (`initialHistory`), and a volume that moves through such a node loses
+ *   its identity. If the swarm knows that the data is still the same, the data inherits the old history. Its new snapshots then carry
+ *   "claims": tags that name the identities which they continue.
+ * - A snapshot counts only if it is complete, which is known only after restic has stored the snapshot. The tag `complete` is then added.
+ *   Adding tags needs an exclusive lock. Where that is impossible, the tags go on a "receipt": a tiny extra snapshot of the same run.
+ * - A run's "first pass" is a snapshot that is read while the volume's containers still run. The latest backup's first pass is kept as
+ *   the parent snapshot for the next run. The first passes of runs that have failed since then are kept as a last resort, and are
+ *   restored only if a user names their ID.
  */
 
 /** A snapshot as restic lists it. */
@@ -36,6 +40,7 @@ export interface Snapshot extends StoredSnapshot {
   readonly isInconsistent?: true;
 }
 
+/** The identity and history of snapshots that have no tag `data`. */
 export const initialHistory = 'initial';
 export const snapshotTags = {
   complete: 'complete',
@@ -72,7 +77,7 @@ export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly S
     return data ? { ...data, parts: parts.map(({ id }) => id) } : [];
   });
   complete.sort((a, b) => a.at - b.at);
-  // This maps each claimed identity to the one that continues it, so that the snapshots of both form one history.
+  // This maps each claimed identity to the identity that continues it, so that the snapshots of both identities form one history.
   const heirs = new Map(
     complete.flatMap((one) => claimsOf(one).map((old) => [old, identityOf(one)])),
   );
@@ -83,6 +88,7 @@ export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly S
   }));
 }
 
+/** Returns the first pass of the run that made this backup, if the repository still has that first pass. */
 export const firstPassOf = (
   stored: readonly StoredSnapshot[],
   { parts }: Snapshot,
@@ -127,8 +133,12 @@ export function surplusLeftovers(
 }
 
 /**
- * Returns the tags that assign the next snapshot to a history, and that history's latest snapshot. Throws if the repository holds only
- * backups of other data.
+ * Returns the tags that assign the next snapshot to a history, and that history's latest snapshot. The first case that applies wins:
+ * - The repository is empty, or already has a history of this data: use the data's own history.
+ * - The task has no `terms`: continue the newest history if that has no identity, and otherwise begin a new history.
+ * - The leader knows that the data is the same as before (`mayInherit`): continue the newest history.
+ * - All snapshots are empty, or the leader allows a new history (`mayBranch`): begin a new history.
+ * - Otherwise throw, because the repository holds only backups of other data.
  * @param terms absent in a task stored by version 60a07b41, which had neither data identities nor user consent
  */
 export function nextHistory(
@@ -175,7 +185,7 @@ const periods: Readonly<Record<string, (snapshot: Snapshot) => string | number>>
 
 /**
  * Returns the snapshots that the rules retain. As in restic, `daily=7` retains the newest snapshot of each of the last seven days that have
- * one.
+ * a snapshot.
  */
 function retained(snapshots: readonly Snapshot[], keep: readonly string[]): readonly Snapshot[] {
   return keep.flatMap((rule) => {
@@ -249,7 +259,7 @@ export function chooseSnapshot(
   throw new Error(`volume ${volume} has no complete backup${id && ` ${id}: ${see}`}`);
 }
 
-/** Returns the snapshots that can replace a volume's files (no dumps): those of the history `dataId`, or all if that has none. */
+/** Returns the snapshots that can replace a volume's files, which dumps cannot. If the history `dataId` has any, only those count. */
 export function restorable<T extends { readonly history: string; readonly method: string }>(
   snapshots: readonly T[],
   dataId: string | undefined,
@@ -264,8 +274,9 @@ export const runIdOf = (volumes: readonly string[], unique: string): string =>
   `${textDigest(volumes.toSorted().join())}.${unique}`;
 
 /**
- * Returns each volume's latest snapshot. A run that failed between two commits leaves its volumes at different moments, and a database
- * whose log is in a volume of its own would not survive that. The latest run that they all have is chosen then.
+ * Returns each volume's latest snapshot, such that volumes which were backed up together are restored from the same run. A run can fail
+ * after it has completed the snapshots of only some volumes. A database whose log is in a separate volume would not survive a restore from
+ * different moments, so the latest run that all of these volumes have is chosen.
  * @param lists the snapshots of each volume, the oldest first
  */
 export function latestTogether<T extends { readonly run?: string | undefined }>(

@@ -73,7 +73,7 @@ function writerNotices(view: View, nodeId: string): readonly Notice[] {
 
 /**
  * Returns warnings about the volumes and backup jobs that become unavailable when a node is paused, drained or removed.
- * @param condition the node's, after the command
+ * @param condition the node's condition after the command; undefined if the node is then active
  * @param isEmptied the command drains or removes the node
  */
 export const nodeWarnings = (
@@ -98,7 +98,7 @@ export const nodeWarnings = (
     return [...(isEmptied ? writerNotices(view, nodeId) : []), ...ofVolumes];
   });
 
-/** Returns the volumes that this node's tasks use under the policy `prefer`. */
+/** Returns the volumes that this node's tasks use without being pinned to them, as under the policy `prefer`. */
 const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
   new Set(
     [...view.tasksOfNode(nodeId)]
@@ -107,6 +107,12 @@ const unpinnedOn = (view: View, nodeId: string): ReadonlySet<string> =>
       .flatMap(({ name, isPinned }) => (isPinned ? [] : name)),
   );
 
+/**
+ * Returns the warnings for removing a service:
+ * - A backup job that `natswarm recovery` manages will be created again.
+ * - The volumes of a user's own backup job are no longer backed up, unless recovery is on.
+ * - Any other service may leave volumes and backup jobs behind.
+ */
 export const serviceRemovalWarnings = (view: View, service: Service): WithWarnings =>
   warningsFrom(() => {
     const { Name, TaskTemplate } = service.spec;

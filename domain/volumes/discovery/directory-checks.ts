@@ -32,6 +32,8 @@ import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 /*
  * Compares a deploy or rollback with the directories on the nodes, before it stops any task. A tracked directory is a bind mount source
  * that the label `natswarm.directories` lists. Like a volume, it has a record (`Home`) of the nodes that have its data.
+ * A directory's "fate" is what a node reports about the recorded data: `missing` if the directory is gone or empty, and `replaced` if
+ * another directory has taken its path. `restored` are the services with the specs that a rollback would give them.
  */
 
 export interface NodePath {
@@ -59,6 +61,7 @@ export const pathReports = v.nullish(
 );
 export type PathReports = Readonly<v.InferOutput<typeof pathReports>>;
 
+/** Returns a node's report on a path, or undefined if the node has sent no such report. */
 export const reportOn = (reports: PathReports, nodeId: string, path: string) =>
   reports.find((one) => one.nodeId === nodeId && one.path === path);
 
@@ -69,7 +72,7 @@ export function fateOf(reports: PathReports, { id }: Home, { nodeId, state }: Vo
   return isDirectory(id) && state === 'missing' ? state : undefined;
 }
 
-/** Returns the node and path of each home (the copy that tasks use) of those names that are tracked directories. */
+/** Returns the node and path of each copy that tasks use, for these record names. Names of volumes are skipped. */
 export const homePaths = (view: View, names: readonly string[]): readonly NodePath[] =>
   [...new Set(names)].flatMap((name) => {
     const path = pathOfDirectory(name);
@@ -77,7 +80,8 @@ export const homePaths = (view: View, names: readonly string[]): readonly NodePa
   });
 
 /**
- * Checks the services' tracked directories and returns warnings. Throws if a running task would be replaced by one that cannot start.
+ * Checks the services' tracked directories. Returns warnings about writable directories that were replaced, and about required directories
+ * that are missing. Throws instead if a running task would be replaced by a task that cannot start, because its directory is missing.
  * @param view has the new specs, and the old tasks
  */
 export function checkDirectoriesOf(
@@ -142,6 +146,7 @@ function missingText(view: View, { spec }: Service, home: Home, copy: VolumeCopy
 
 type Mounted = Partial<Pick<Mount, 'Source' | 'Target' | 'ReadOnly'>>;
 
+/** A mount at the container path `target` whose source changes. */
 export interface MountChange {
   readonly target: string;
   readonly from: string;
@@ -218,8 +223,8 @@ function neededSources(view: View, restored: readonly Service[]) {
 }
 
 /**
- * Checks that a rollback's bind mount sources exist. A deploy creates the directories of its checkout, but those of an earlier release may
- * have been deleted. Throws if a task could not start, and returns warnings for those that start with an empty directory.
+ * Checks that a rollback's bind mount sources exist. A deploy creates the directories of its checkout, but an earlier release's directories
+ * may have been deleted. Throws if a task could not start, and returns warnings for tasks that would start with an empty directory.
  */
 export function checkRollbackSources(
   view: View,

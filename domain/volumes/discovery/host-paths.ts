@@ -19,13 +19,14 @@ import { isPerSlot } from '../../orchestration/volume-placement/interchangeable.
 /*
  * Records which node has the files of each replica's writable bind mounts (its host paths), so that the replica stays there. The rules:
  *
- * 1. A path is recorded once its task has started, and its node has reported a local disk. An outdated node cannot report, so its paths
- *    count as local until it does: an update that waits for its upgrade would otherwise move the replica before the report.
- *    A container writes before it is healthy, so the record is made while the task is `starting`, and is dropped if the start fails.
- * 2. It must be that replica's own. Replicas that mount the same path are interchangeable, unless they are members of a database.
+ * 1. A path is recorded once its task has started, and the node has reported that the path is on a local disk. A node with an outdated
+ *    natswarm cannot report, so its paths count as local. Otherwise an update that waits for the node's upgrade would move the replica
+ *    before the first report. A container writes before it is healthy, so the record is made while the task is `starting`. The record
+ *    names that task in `firstTask`, and is dropped if the start fails.
+ * 2. The path must belong to one replica alone. Replicas that mount the same path are interchangeable, unless they are database members.
  * 3. The record follows the replica under every policy, so that it is never outdated when a label changes.
- * 4. A path that the label `natswarm.directories` lists is not recorded here. It has a volume's record instead, which commands can move.
- * 5. It outlasts the replica, the mount and the service, so that a scale, a rollback and a new deploy find the files again.
+ * 4. A path that the label `natswarm.directories` lists is not recorded here. Such a path has a volume record, which commands can move.
+ * 5. A record outlasts the replica, the mount and the service, so that a scale-up, a rollback and a new deploy find the files again.
  */
 
 /** Reports cheaply whether the service can have host path records. */
@@ -60,7 +61,7 @@ function ownPathsOf(view: View, { spec }: Service, task: Task): readonly string[
     .slice(0, limits.directoriesMax);
 }
 
-/** Returns the use of each slot's newest started task. */
+/** Returns, for each replica, its newest started task with the paths that belong to that replica alone. */
 export function pathUsesOf(view: View, service: Service): readonly PathUse[] {
   const started = [...view.tasksOfService(service.id)]
     .filter(isStarted)
@@ -160,7 +161,7 @@ function withUse(
   return [...remaining, isProvisional ? { ...record, firstTask: id } : record];
 }
 
-/** Limits the number of records. It drops the oldest records that no task uses, and then the newest of the others. */
+/** Limits the number of records. The oldest records that no task uses are dropped first, and then the newest remaining records. */
 function bounded(records: readonly HostPath[], uses: readonly PathUse[]): HostPath[] {
   const isUnused = ({ slot, path }: HostPath): boolean =>
     !uses.some(({ task, paths }) => task.slot === slot && paths.includes(path));

@@ -53,9 +53,12 @@ import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
 
 /**
  * Updates the records of local volumes (`Home`) from what tasks do. A record lists the volume's copies on the nodes; a copy that tasks use
- * is a home. A survey searches the nodes for a volume that has no home.
+ * is a home. A "survey" or search asks the nodes whether they have a volume that has no home yet, and records the results as `found`
+ * copies. A slot is one replica, and a claim is a slot's need for one volume. `HomeDrafts` collects uncommitted changes of records.
+ * `confirmed`, `diverged`, `discovered`, `forgotten` and `backupEnded` each return the record after that event.
  */
 
+/** Reports whether the service has the label `natswarm.directories`, which lists bind-mounted directories to track like volumes. */
 export const hasDirectories = (view: View, serviceId: string): boolean =>
   view.service(serviceId)?.spec.Labels?.[directoriesLabel] !== undefined;
 
@@ -72,8 +75,12 @@ export const mayUseVolumes = (
   sidecarsOf(view, serviceName).length > 0;
 
 /**
- * Records the volumes of assigned tasks as homes on their nodes, and records finished backups. It also stops two kinds of tasks: those
- * whose volume a backup with the method `stop` is reading, and global tasks that must restart to mount a `volumes_from` volume.
+ * Returns the changes to volume records that follow from these tasks, and the changes that stop tasks. For each assigned task:
+ * - A global service's task is stopped if it must restart to mount a `volumes_from` volume.
+ * - Under the policy `any`, the only thing recorded is that the task runs on the old copy of a moved volume.
+ * - An ordinary task's volumes are recorded as homes on the task's node, and are confirmed once the task has started.
+ * - A backup task with the method `stop` stops the volume's other tasks while it reads the files.
+ * - A finished backup task is recorded in the records of its volumes.
  */
 export function planHomes(view: View, tasks: readonly Task[], now: number): readonly Change[] {
   const homes = new HomeDrafts(view);
@@ -107,7 +114,7 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
 
 /**
  * Updates `firstTasks` of a volume's new copies: the tasks that were placed there and may still start. The field is removed once a task
- * has started, or was deleted and so may have started. An empty list means that none did, so the copy ties no replica to its node.
+ * has started, or was deleted and so may have started. An empty list means that no task has started, so the copy pins no replica.
  */
 function followFirstTasks(view: View, homes: HomeDrafts, name: string): void {
   for (const copy of copiesIn(homes.get(name), 'live')) {
@@ -197,7 +204,7 @@ export function surveyDue(
   return { names: [...names], isUrgent };
 }
 
-/** For each node, whether each of its volumes is shared; undefined for a node that has not responded. */
+/** Maps a node ID to the node's volumes, each with whether it is on shared storage. The value is undefined for a silent node. */
 export type Inventories = ReadonlyMap<string, ReadonlyMap<string, boolean> | undefined>;
 
 /** Returns the local volumes that a search has found for the first time. Their nodes must report on them before a task uses one. */
@@ -244,7 +251,8 @@ export function surveyed(
     const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
     // Nodes that did not respond may have the data. That no longer matters once a user has accepted an empty start (`isReleased`).
     const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
-    // A volume is shared if every node that has it mounts it from network storage or a plugin. It only becomes so if all have responded.
+    // A volume is shared if every node that has the volume mounts it from network storage or a plugin. A volume that is not shared yet
+    // becomes shared only if all nodes have responded.
     const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
     homes.set({
       ...home,

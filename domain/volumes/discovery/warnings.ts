@@ -22,6 +22,7 @@ import { volumeDisplayName } from '../../orchestration/volume-placement/director
 import { exclusiveDataOf } from '../../orchestration/volume-placement/exclusive-data.ts';
 import { listed } from '../../common/words.ts';
 
+/** Reports whether the service requests start-first, under which its old and new tasks run at the same time. */
 const wantsOverlap = ({ spec }: Draft<'service'>): boolean =>
   [spec.UpdateConfig?.Order, spec.RollbackConfig?.Order].includes('start-first') &&
   // The members of a replicated database (`natswarm.quorum`) are always updated with stop-first.
@@ -52,6 +53,7 @@ function overlapWarnings(view: View, service: Draft<'service'>): readonly string
     );
 }
 
+/** Returns all warnings about one volume (`home` is its record): split data, two writers, backup problems and kept replaced files. */
 export function volumeWarnings(view: View, home: Home): readonly string[] {
   const live = copiesIn(home, 'live');
   const ids = new Set(

@@ -52,12 +52,15 @@ import { VolumeLabels } from './volume-settings.ts';
  * one freeze, which is a pause of their containers. A `VolumeHome` is a volume's record, and its homes are the copies in use. The rules:
  *
  * 1. Every volume with data has a job, or a reason that the status shows (`exemptionOf`).
- * 2. A user's own scheduled job takes the place of the managed one.
+ * 2. A user's own scheduled job takes the place of the managed job.
  * 3. Removing a stack changes nothing about its backups: exclusion and retention outlive the labels that have set them.
  * 4. A job is changed in place, because its tasks are the record of its last results.
  */
 
-/** Reports whether the volume is excluded from backups: by its label while a service mounts it, and else by its record (rule 3). */
+/**
+ * Reports whether the volume is excluded from backups. While a service mounts the volume (`use`), the volume's label decides.
+ * Otherwise the flag in the volume's record decides (rule 3).
+ */
 export const isExcluded = (home: VolumeHome, labels: VolumeLabels): boolean => {
   const { use, settings } = labels.of(home.id);
   return use ? settings.method === excluded : home.isExcluded === true;
@@ -68,7 +71,10 @@ export const hasData = (home: VolumeHome): boolean =>
   !home.isShared &&
   homesOf(home).some(({ confirmedAt, firstTasks }) => confirmedAt !== undefined && !firstTasks);
 
-/** Returns the record that supersedes an unused directory record: another one for the same directory that is in use, or is newer. */
+/**
+ * Returns the record that supersedes this record of a tracked directory, if no service uses this record any more. The successor is a
+ * record of the same real directory on the same node, for example through a symbolic link, that is in use or was confirmed later.
+ */
 export function successorOf(view: View, home: VolumeHome): VolumeHome | undefined {
   const [own] = homesOf(home);
   if (!own || !isDirectory(home.id) || presentUsers(view, home.id, own).length > 0)
@@ -90,7 +96,7 @@ export function successorOf(view: View, home: VolumeHome): VolumeHome | undefine
   );
 }
 
-/** Returns why recovery creates no backup job for a volume with data, or undefined if it needs one. */
+/** Returns why recovery creates no backup job for a volume with data, or undefined if the volume needs a job. */
 export function exemptionOf(
   view: View,
   home: VolumeHome,
@@ -149,13 +155,13 @@ function specOf(
     const previous = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
     return own.settings.keep ?? previous ?? defaults.keep;
   };
-  // the volumes share one freeze, which needs the most generous of their limits; 0 means none
+  // The volumes share one freeze, so the longest of their downtime limits applies. A limit of 0 means unlimited.
   const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
   const [maxDowntime] = volumes
     .flatMap((name) => labels.of(name).settings.maxDowntime ?? [])
     .sort((a, b) => limitOf(b) - limitOf(a));
   const isPause = method === 'pause';
-  // A `pause` job may have several volumes, so each mount carries its own retention. Other jobs have one volume, and carry it themselves.
+  // A `pause` job may have several volumes, so each mount carries its own retention. Any other job has one volume and a job-wide retention.
   const singleVolumeSettings = isPause
     ? {}
     : { keep: keepOf(volumes[0] ?? ''), service: command && use?.service.spec.Name };
@@ -173,13 +179,16 @@ function specOf(
   return convertServiceSpec(spec, { apiVersion: '', newName: () => Name });
 }
 
-/** Reports whether a user's backup request has yet to start this job. */
+/** Reports whether a user has requested a backup since this job last ran. A `stop` job counts only if the request allows stopping. */
 const isRequested = ({ request }: Recovery, spec: ServiceSpec, executedAt = 0): boolean =>
   request !== undefined &&
   executedAt < request.at &&
   (request.mayStop || backupPlanOf(spec.TaskTemplate)?.method !== 'stop');
 
-/** Creates, changes and removes the managed jobs, and starts all scheduled jobs when a user has requested that. */
+/**
+ * Returns the changes that create, update and remove the managed jobs. It also copies each volume's exclusion label into the volume's
+ * record (rule 3). If a user has requested a backup (`recovery.request`), the changes start the scheduled jobs and clear the request.
+ */
 export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): readonly Change[] {
   const recovery = recoveryOf(view);
   if (recovery === undefined) return [];
@@ -202,7 +211,7 @@ export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): re
     .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
   const names = new Set<string>();
   for (const volumes of groupsOf(view, labels)) {
-    // each job goes to one group only, also when its volumes no longer belong together
+    // `surplus.delete` succeeds once per job, so a job whose volumes now belong to different groups is reused by only one group.
     const job = volumes
       .map((name) => managedJobOf(view, name))
       .find((one) => one && surplus.delete(one));

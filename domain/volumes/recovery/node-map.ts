@@ -16,6 +16,7 @@ import { listed } from '../../common/words.ts';
 
 /** Decides which new server replaces which lost nodes when a swarm is restored. */
 
+/** A server that is available for the restore. `destination` is its SSH destination. */
 export interface NewServer {
   readonly destination: string;
   readonly hostname: string;
@@ -104,9 +105,9 @@ function constraintsIn(view: View): readonly Constraint[] {
 }
 
 /**
- * Returns the labels with which a server meets every constraint that one of its nodes met, also in the next deploy of the same file.
- * The server gets the nodes' own labels. A constraint that it would still fail, such as one on an old hostname, is "granted": it is
- * listed in the label `natswarm.satisfies`, which makes it count as met.
+ * Returns the node labels for a server that replaces these lost nodes. The server must meet every constraint that any of the lost nodes
+ * met, even after the same Compose file is deployed again. So the server gets the lost nodes' labels. A constraint that the server would
+ * still fail, such as an old hostname, is "granted": it is listed in the label `natswarm.satisfies`, which makes it count as met.
  */
 function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Labels {
   const [first] = nodes;
@@ -145,7 +146,7 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
     .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
     .filter((text) => text.includes('=='));
   const granted = new Set([...names, ...inherited]);
-  // The `==` constraints come first, because granting one may make a `!=` constraint fail, which must then be granted too.
+  // The `==` constraints come first, because granting `K==V` may make `K!=V` fail, which must then be granted too.
   for (const operator of ['==', '!='])
     for (const one of met)
       if (one.operator === operator && !one.matches(standIn([...granted])))

@@ -12,6 +12,7 @@ import { repositorySecret } from '../backups/backup.ts';
 
 /** The restic repositories of the cluster state and the images. Their names begin with `_`, which a volume's name cannot. */
 
+/** What is needed to open the two repositories. `stateKey` is the password of the state repository. */
 export interface RecoveryAccess extends Pick<Recovery, 'repositoryId' | 'stateKey'> {
   /** The text of the secret. */
   readonly settings: string;
@@ -33,6 +34,7 @@ export const stateRepository = ({
   `_state-${repositoryId}`,
 ];
 
+/** Returns the image repository's settings and name. It uses the passwords in the backup secret. */
 export const imageRepository = ({
   settings,
   repositoryId,
@@ -45,6 +47,7 @@ export const accessOf = (view: View, recovery: Recovery): RecoveryAccess => ({
   settings: repositorySecret(view, recovery.settings.secret).text,
 });
 
+/** Returns why recovery's secret is missing or invalid, or undefined if the secret is usable. It does not contact the repository. */
 export function repositoryProblem(view: View, recovery: Recovery): string | undefined {
   try {
     accessOf(view, recovery);
@@ -54,6 +57,7 @@ export function repositoryProblem(view: View, recovery: Recovery): string | unde
   }
 }
 
+/** Returns the recovery record if recovery is enabled and uses the secret with this name. */
 export function recoveryUsing(view: View, secret: string): Recovery | undefined {
   const recovery = recoveryOf(view);
   const isUsed = recovery?.settings.secret.toLowerCase() === secret.toLowerCase();
