@@ -266,8 +266,8 @@ test('the other responses match their schemas', async () => {
   await http('service.patch', { id, patch: { Labels: { a: 'c' } } });
   expect(await http('service.status', { id })).toMatchObject({ Name: 'web' });
   for (const call of [bus, http]) {
-    const { Services } = await call('service.health', { service: 'web', isRollback: true });
-    expect(Services).toMatchObject([{ ID: id, Name: 'web' }]);
+    const { Services } = await call('service.health', { service: id, isRollback: true });
+    expect(Services).toMatchObject([{ ID: (await bus('service.get', { id })).ID, Name: 'web' }]);
     await expect(call('service.health', { service: '../x' })).rejects.toThrow('not found');
     await expect(call('service.health', { release: '__proto__' })).rejects.toThrow('not found');
   }

@@ -46,22 +46,15 @@ export async function rebootNodes(
   const selected = selectNodes(nodes, names);
   const markedNodes = selected.filter((node) => labelOf(node, 'boot') !== undefined);
   const ownId = await swarm.ownNodeId();
-  if (options.all && markedNodes.length > 0)
+  const isContinued = options.all === true && markedNodes.length > 0;
+  if (isContinued)
     progress(`Continuing the interrupted reboot of ${listed(markedNodes.map(nameOfMember))} only.`);
-  const steps = stepsFor(
-    options.all && markedNodes.length > 0 ? markedNodes : selected,
-    'rebooted',
-    (node) => {
-      if (
-        node.ID === ownId &&
-        swarm.access.host.tunnel === undefined &&
-        swarm.access.host.url.startsWith('unix:')
-      )
-        throw new Error(
-          'this command runs on that node; run it on a workstation or another manager',
-        );
-    },
-  );
+  const { tunnel, url } = swarm.access.host;
+  const runsOnManager = tunnel === undefined && url.startsWith('unix:');
+  const steps = stepsFor(isContinued ? markedNodes : selected, 'rebooted', (node) => {
+    if (runsOnManager && node.ID === ownId)
+      throw new Error('this command runs on that node; run it on a workstation or another manager');
+  });
   // An interrupted node goes first, because it may be needed for the quorum.
   const ordered = steps.toSorted(
     (a, b) => Number(!labelOf(a.node, 'availability')) - Number(!labelOf(b.node, 'availability')),
