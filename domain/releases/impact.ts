@@ -75,21 +75,22 @@ function serviceEntry(
   return { state: TaskReason === 'restart-loop' ? 'looping' : 'running', text };
 }
 
-/**
- * Reports whether a task runs a version that the release was to replace. `hasServiceSpec` means that the task matches the service's
- * current spec, ignoring placement and registry credentials. `release.restores` is set if the release is itself a rollback.
- */
+/** Reports whether a task runs a version that the release was to replace. */
 function isPrevious(service: Service, task: Task, release: Release): boolean {
   // The services do not have the specs of a release that was rolled back, or never applied.
   if (release.undone || release.isUnapplied) return false;
   const { state = '', startedAt = 0 } = service.updateStatus ?? {};
-  const hasServiceSpec = !specDifference(service, task).rest;
+  // `rest` covers the whole spec but its placement and registry login, which do not make another version.
+  const differsFromService = specDifference(service, task).rest;
   const isUpdatedByRelease = startedAt >= release.meta.createdAt;
-  if (!isUpdatedByRelease) return !hasServiceSpec;
-  // `failure_action: rollback` has given the service its previous spec again. The updates of a rollback release have such states too.
-  if (state.startsWith('rollback') && release.restores === undefined) return hasServiceSpec;
-  if (state === 'completed' || state === 'rollback_completed') return false;
-  return !hasServiceSpec || task.meta.createdAt < release.meta.createdAt;
+  if (!isUpdatedByRelease) return differsFromService;
+  const isRollbackRelease = release.restores !== undefined;
+  // With `failure_action: rollback`, the service has its previous spec again. A task that matches that spec is then the old one.
+  const hasRolledItselfBack = state.startsWith('rollback') && !isRollbackRelease;
+  if (hasRolledItselfBack) return !differsFromService;
+  const isUpdateComplete = state === 'completed' || state === 'rollback_completed';
+  if (isUpdateComplete) return false;
+  return differsFromService || task.meta.createdAt < release.meta.createdAt;
 }
 
 function siteEntries(
