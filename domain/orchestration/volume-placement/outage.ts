@@ -179,14 +179,14 @@ export function replacementAdvice(view: View, id: string, lost?: VolumeCopy): st
     ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `
     : '';
   // A volume that is excluded from backups, and never had one, cannot be restored.
-  const fillCommand = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
+  const verb = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
-    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${fillCommand} ${shellWord(name)} --to NODE"`;
+    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${verb} ${shellWord(name)} --to NODE"`;
   const releaseIntro = homesOf(home).some(({ isOnNetwork }) => isOnNetwork)
     ? 'stop its containers and continue on another node, with the same files on the network file system, by running'
     : 'start empty with';
   const nodeFlag = lost ? nodeFlagFor(view, id, lost) : '';
   const continuation = home && continuationAdvice(view, home, lost);
   const first = continuation ? `${continuation}. Only if that data is lost, ` : adopt;
-  return `${first}run "natswarm volume ${fillCommand} ${shellWord(name)} --to NODE", or ${releaseIntro} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
+  return `${first}run "natswarm volume ${verb} ${shellWord(name)} --to NODE", or ${releaseIntro} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
 }

@@ -48,7 +48,7 @@ const printed = new RegExp(
 );
 /** Quoted values, and text of our own: flags, label names, verbs and numbers. */
 const safe =
-  /^shell|[Ff]lags?\b|Labels?\b|^(?:default\w+|verb|fill|node|Role|source\.kind|replicas)$|Number$|^isBack|^availabilities/;
+  /^shell|[Ff]lags?\b|Labels?\b|^(?:default\w+|verb|node|Role|source\.kind|replicas)$|Number$|^isBack|^availabilities/;
 
 test('every value in a printed command is quoted, because paths and hostnames can hold $(…)', () => {
   const sources = projectFiles.filter((file) => isProduct(file) && /\.tsx?$/.test(file));
