@@ -22,6 +22,7 @@ const runner =
     throw new Error(`${program}: ${failureOf(exit)}`, { cause: exit });
   };
 
+/** Runs a program as a direct child of this process. */
 export const run: RunProgram = runner(runProcess);
 
 /** Runs a program through a launcher, which is cheaper than `run`. Use it only for programs that leave no process and get no secrets. */
@@ -52,7 +53,10 @@ export function isInconclusive(error: unknown): boolean {
   );
 }
 
-/** Handles a failure to list firewall rules. Returns '' for a missing program, table or chain, and rethrows an inconclusive error. */
+/**
+ * Handles a failure to list firewall rules. Rethrows a timeout or a permission error (`isInconclusive`). For every other error, it returns
+ * '', which stands for no rules. That is meant for a missing program, table or chain, but the cause of the error is not checked.
+ */
 export function ifNoRules(error: unknown): string {
   if (isInconclusive(error)) throw error;
   return '';

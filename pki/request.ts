@@ -36,7 +36,8 @@ const schemes: ReadonlyMap<string, { readonly key: 'ec' | 'rsa'; readonly digest
 export function createRequest(privateKey: KeyObject): string {
   const scheme = signatureScheme(privateKey);
   const version1 = integer(Uint8Array.of(0));
-  // An empty `[0]` stands for no attributes; forge writes the constructed bit only with children.
+  // An empty `[0]` element stands for no attributes. Its tag must have the "constructed" bit, which node-forge, the library behind
+  // `encode`, writes only for an element with children. So the element is given as raw bytes: the tag, and the length 0.
   const noAttributes = embed(Uint8Array.of(contextTag(0), 0));
   const info = encode(seq(version1, seq(), embed(spkiOf(privateKey)), noAttributes));
   const signature = sign(scheme.digest, info, privateKey);

@@ -1,3 +1,6 @@
+// The checks of `natswarm doctor` that examine this machine itself: its support for networks, its disk and the node's certificate.
+// Each check yields a `Finding`: `id` names the check for programs, `of` is what was checked, `said` is the message for the user, and
+// `todo` is the remedy. `unchecked(id, of)` returns an error handler that yields a "could not be checked" finding.
 import { readdir } from 'node:fs/promises';
 import type { Finding } from '../../domain/model/finding.ts';
 import { endText } from '../../domain/monitoring/problems/cluster.ts';
@@ -8,12 +11,15 @@ import { diskFinding } from './disk.ts';
 import { unchecked } from './finding.ts';
 import { networksFindings } from './networks.ts';
 
+/** Runs the checks of this machine. `stateDir` is the daemon's state directory. On a worker, the disk's latency does not matter. */
 export const machineFindings = async (
   stateDir: string,
   isWorker: boolean,
 ): Promise<readonly Finding[]> => [
   ...(await networksFindings(stateDir)),
   await diskFinding(stateDir, isWorker).catch(unchecked('disk', 'disk')),
+  // The listing is discarded: it only tests that the directory is readable. `certificateFindings` treats an unreadable certificate like
+  // a node outside a swarm, so a user without permissions would otherwise get no finding. A missing directory is not an error.
   ...(await readdir(stateDir)
     .catch(ifMissing([]))
     .then(
@@ -22,7 +28,10 @@ export const machineFindings = async (
     )),
 ];
 
-/** Checks that the node's certificate is being renewed in time. Returns no finding outside a swarm. */
+/**
+ * Checks that the node's certificate is being renewed in time. The verdict is `ok` before `renewBy`, `warning` from then on, and `bad` once
+ * the certificate has expired (`endsAt`). Returns no finding if the certificate cannot be read, as on a node outside a swarm.
+ */
 export function certificateFindings(stateDir: string, now: number): readonly Finding[] {
   const times = certificateTimes(new NodeFiles(stateDir));
   if (times === undefined) return [];

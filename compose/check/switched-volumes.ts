@@ -15,17 +15,25 @@ import { pathOfMount } from '../read/project-path.ts';
 import type { ComposeService } from '../translate/service.ts';
 import { type ComposeProject, withoutDefaultNames } from '../translate/stack-file.ts';
 
+/** What is deployed now: the stack's name, its services, and the swarm's records of local volumes. */
 type Swarm = Pick<PreDeployState, 'stack' | 'services' | 'tracked'>;
 
+/** A mount with a source. `Source` is a volume's full name, or a bind mount's host path. `Target` is the path in the container. */
 interface NamedMount {
   readonly Source: string;
   readonly Target: string;
 }
 
-/** Returns a warning for each volume that a service has written to and stops mounting, unless its replacement is known to have data. */
+/**
+ * Returns warnings about the volumes that a service has written to and stops mounting. There are two kinds of warning:
+ * - Another source is mounted at the volume's target. There is no warning if that source is known to have data (`hasHome`).
+ * - Nothing replaces the volume at its target. There is a warning for each node with a live copy of the volume.
+ * `wanted` holds the Compose file's services, by their names without the stack's prefix.
+ */
 export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
   const { stack, services, tracked } = swarm;
   const { services: wanted = {}, volumes = {} } = withoutDefaultNames(project);
+  // Returns the mounts that the Compose file gives a service, without anonymous volumes. A volume's default name is `STACK_KEY`.
   const mountsOf = ({ volumes: mounts = [] }: ComposeService): readonly NamedMount[] =>
     mounts.flatMap((mount) => {
       const { type, source, target: Target = '' } = mount;
@@ -73,7 +81,7 @@ export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): r
 const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Copies'] =>
   tracked.find(({ ID }) => ID === name)?.Copies.filter(({ State }) => State === 'live') ?? [];
 
-/** Reports whether a volume replaces a project directory. left-behind.ts warns about such volumes. */
+/** Reports whether a deploy has put this volume in place of a bind-mounted project directory. left-behind.ts warns about such volumes. */
 const standsInForDirectory = (name: string, stack: string): boolean =>
   name.startsWith(`${stack}_${directoryVolumePrefix}`);
 
@@ -91,7 +99,10 @@ function namedVolumesOf(service: ApiService, { stack, tracked }: Swarm): readonl
     .filter(({ Source }) => !standsInForDirectory(Source, stack) && !isLost(Source));
 }
 
-/** Returns a dropped service's anonymous volumes at the targets of `wanted`. For an updated service, the leader warns about them. */
+/**
+ * Returns the anonymous volumes of a dropped service's first replica that have a live copy, and are at a target of the mounts `wanted`.
+ * Only dropped services are checked here. For a service that is updated, the leader warns about its anonymous volumes.
+ */
 function anonymousVolumesOf(
   service: ApiService,
   wanted: readonly NamedMount[],
@@ -108,8 +119,8 @@ function anonymousVolumesOf(
 }
 
 /**
- * Returns the named volumes that a service used before it was removed, as by `docker stack rm`, and does not mount now. Returns none if
- * all the volumes that it does mount have data.
+ * Returns the named volumes that a service used before it was removed, as by `docker stack rm`, and does not mount now. Returns an empty
+ * list if the service now mounts at least one volume, and all those volumes have data.
  */
 function volumesBeforeRemoval(
   service: string,
@@ -118,6 +129,7 @@ function volumesBeforeRemoval(
 ): readonly Pick<NamedMount, 'Source'>[] {
   const sources = mounts.map(({ Source }) => Source).filter((one) => !one.startsWith('/'));
   if (sources.length > 0 && sources.every((one) => hasHome(tracked, one))) return [];
+  // A record with a `Path` is a tracked host directory. An `Orphaned` record is an anonymous volume of a removed service.
   return tracked
     .filter(({ Path, Orphaned }) => Path === undefined && !Orphaned)
     .filter(({ ID }) => !sources.includes(ID) && !standsInForDirectory(ID, stack))

@@ -12,12 +12,17 @@ import type { ServiceProgress } from '../../domain/releases/progress.ts';
 import { failedCheckOf } from './health-output.ts';
 import type { StackApi } from '../stack-api.ts';
 
+/** A service's name, with its state and progress text. The name may also be that of a node, a site (proxied hostname) or the swarm. */
 export type NamedProgress = readonly [name: string, ServiceProgress];
 
-/** Prefixes a text with a service's name, unless the text starts with it. A route's text names its service, as a site has several. */
+/**
+ * Returns `NAME: TEXT`, or only the text if that already starts with the name and a space. The text about a proxy route already names
+ * its service, because one hostname can route to several services.
+ */
 export const namedLine = (name: string, text: string): string =>
   text.startsWith(`${name} `) ? text : `${name}: ${text}`;
 
+/** The limits of the excerpts: how many services get them, how many tasks of each service are read, and the characters per line. */
 const shownMax = { services: 3, tasks: 3, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
@@ -84,8 +89,13 @@ async function healthLines(
 }
 
 /**
- * Returns the report of a failed deploy: a headline, each failing service's problem, log and health check excerpts, and advice.
- * The headline and the excerpts leave out "blocked" services, which only wait for another failing service, unless all are blocked.
+ * Returns the report of a failed deploy. Its parts, in order:
+ * - A headline that names the services that caused the failure (`causes`). These are the failing services that are not "blocked". A blocked
+ *   service only waits for another failing service. If all failing services are blocked, they all count as causes.
+ * - One line with the problem of each failing service, blocked or not.
+ * - For the first three causes: the last log lines, the output of a failed health check, and advice if a task was unhealthy.
+ * - Advice about `depends_on`, if a blocked service waits for a dependency that is still starting.
+ * - The commands that show details of the first cause.
  * @param outcome The end of the headline, such as "cannot be reached".
  * @param services The failing services, each with the text of its problem.
  */
@@ -101,6 +111,7 @@ export async function failureReport(
   ]);
   // An entry of `services` may also name a node, a site or the swarm itself. This returns undefined for such an entry.
   const serviceOf = (name: string) => deployedServices.find(({ Spec }) => Spec.Name === name);
+  // Accepts a full service name, or a name without the stack's prefix.
   const isFailing = (name: string | undefined): boolean =>
     services.some(([one]) => one === name || one === `${api.stack}_${name}`);
   // Reports whether `peer` is a failing member of the same replicated database (a "quorum") that the deploy has already given new tasks.

@@ -28,6 +28,9 @@ import { hasOnlyWatchedTasks } from './watched.ts';
  * A repeat is a deploy that changes nothing. An excused service already lacked replicas, and the release did not change it (excuses.ts).
  * A `Standing` is the state (done, waiting or failed) of one service or site. A release is "good" if a rollback may return to it.
  * `release.work` holds the settings of a running release, and `release.undone` is set when a failed release is rolled back automatically.
+ * `release.likelyNodes` lists the nodes that fetch each changed image in advance. Until the release ends, its updates prefer those nodes.
+ * `release.fetch` is the progress of that fetch, and `release.request` is the command to carry out after the fetch.
+ * `release.attendedAt` is when the submitting client last confirmed that it still waits for the outcome.
  */
 
 /**
@@ -146,7 +149,10 @@ function isProven(view: View, { stack, isRepeat }: Release, now: number): boolea
   );
 }
 
-/** Returns what a release waits for while all its services run; undefined at other times. */
+/**
+ * Returns the progress text for the first 5 s (`releaseTimeMs.stable`) in which all services of a release run. Returns undefined while
+ * some service does not run, and also after those 5 s, even if the release still waits for its sites.
+ */
 export function stabilityText({ runningSince }: Release, now: number): string | undefined {
   if (runningSince === undefined || now - runningSince >= releaseTimeMs.stable) return undefined;
   return `verifying that the services stay up for ${releaseTimeMs.stable / 1_000} s`;
@@ -252,6 +258,7 @@ function excuse(
   now: number,
 ): readonly Change[] {
   const isUnproven = !isGoodDespite(view, release, failure, now);
+  // `well` records the service's number of healthy replicas. A later release compares with it to see whether the service has got worse.
   const services = failure.services.map((one) => ({
     ...one,
     well: wellCountOf(view, one.name, now),
@@ -296,6 +303,7 @@ function fail(
     ...(likelyNodes.length > 0
       ? { likelyNodes, fetch: { until: now + releaseTimeMs.undo, progress: [] } }
       : { likelyNodes: undefined }),
+    // This deadline is no time limit. It is the earliest start of the rollback, so that clients can first read the failed tasks' logs.
     deadline: now + releaseTimeMs.logs,
     runningSince: undefined,
     failingSince: undefined,

@@ -1,5 +1,15 @@
 // Decides whether a task stays on a node that is down. Its container may still run there, and stopping it cannot be undone. Every task
 // stays for a grace period, after which it is "lost". A lost task that still stays, for example with its volume, is "stranded".
+//
+// The times in this file, all in ms since the epoch:
+// - `Hold.until`: when one task's hold ends.
+// - `until` of `absenceOf(node)`: until when the node keeps all its tasks, whatever their labels, for example after its daemon was stopped.
+// - `graceFrom` of `absenceOf(node)`: when the tasks' grace periods begin. That is the node's last heartbeat, plus an extra wait if many
+//   nodes failed together. It is absent if the node has not been silent.
+// - `node.heldUntil`: when the next grace period of any task on the node ends. It is absent once all grace periods have ended.
+// - `expectedUntil(node)`: when a grace period of the default length ends. Other work waits for the node only until then.
+// - `awaitedUntil(node)`: until when a task waits for a node that its volume only prefers. That is at least the default grace period after
+//   the node was declared down, even if the task's own grace period is shorter.
 import { limits } from '../../common/limits.ts';
 import { isGlobal, isJob } from '../../model/mode.ts';
 import { absenceOf, expectedUntil, isLostWith, isSchedulable } from '../../model/node-state.ts';

@@ -14,7 +14,9 @@ import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 // - `exitsAfter(task)`: the exits that the task has inherited, plus the task's own exit.
 // - `exitsPassedOn(task)`: what the task's successor inherits. That is `exitsAfter`, or an empty list if the task ran long enough.
 // - `exitsIn(slot)`: `exitsAfter` for the task that represents the slot now.
+// A task "ended by itself" (`endedItself`) if it completed, failed or was rejected, and not during its node's outage. Only that is an exit.
 
+/** Describes an ended task's exit. The task's last update counts as the time of the exit. `ranMs` is 0 if the task never ran. */
 const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   compact({
     state: status.state,
@@ -39,6 +41,7 @@ export function exitsPassedOn(view: View, task: Task, now: number): Task['exits'
   const { exits, runningAt, status, meta, nodeId } = task;
   if (endedItself(task)) return exitsAfter(task);
   if (exits === undefined || runningAt === undefined) return exits;
+  // A task on a node that is down still has the state `running`. Its run counts only until the node was last known to work.
   const ranUntil =
     status.state === 'running' ? (downSince(view.node(nodeId)) ?? now) : meta.updatedAt;
   return outlives(ranUntil - runningAt, exits) ? [] : exits;
@@ -76,7 +79,13 @@ export function hasAttempts(slot: Slot): boolean {
   return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
 }
 
-/** Returns the health of the replica in a slot. */
+/**
+ * Returns the health of the replica in a slot: a `state`, how long that state has lasted (`forMs`), and the exits of any restart loop.
+ * `healthOf` derives these from the slot's exits and its current task. Two corrections follow:
+ * - A replica that would be `up` or `recovering` is `unhealthy` if its task keeps running while the health check fails.
+ * - The uptime of a replica that is `up` counts at most from its last recovery from a failing health check (`recoveredAt`). If the last
+ *   exit was a failure, the uptime also counts at most from the node's return after an outage (`backAt`).
+ */
 export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
   const {
     status,

@@ -24,7 +24,7 @@ export interface Restored {
   readonly restore: SwarmRestore;
   readonly images: readonly SavedImage[];
   readonly now: number;
-  /** The new content of recovery's secret, as text and in base64. */
+  /** The backup storage's settings (restic's location and credentials) that this restore uses, as text and in base64. */
   readonly settings: { readonly text: string; readonly data: string };
 }
 
@@ -36,7 +36,10 @@ export interface Restored {
 export function restoredState(view: View, restored: Restored): Objects {
   const { restore, settings } = restored;
   const all = ofKinds<Objects>((kind) => [...view.list(kind)]);
+  // Only the leader's verification jobs, which test a backup in scratch volumes, have a verify plan. These jobs are left out.
   const services = all.service.filter(({ spec }) => !verifyPlanOf(spec.TaskTemplate));
+  // "Recovery" is the swarm's automatic backup, and has at most one record. That record names the secret with the backup storage's
+  // settings. Below, the secret gets the settings that this restore uses.
   const secret = all.recovery[0]?.settings.secret.toLowerCase();
   return {
     ...all,
@@ -75,7 +78,11 @@ const restoredRelease = (release: Release): Release =>
     : release;
 
 /**
- * Reports whether the restore discards a scheduled job's latest run. An interrupted run is not repeated; the next one starts on schedule.
+ * Reports whether the restore discards a scheduled job's latest run. A discarded run is not repeated; the next run starts on schedule.
+ * The result is false for a service without a schedule. A scheduled job's run is discarded in three cases:
+ * - The run has fewer completed tasks than `TotalCompletions`, because it was interrupted or has failed.
+ * - The job is global, so its tasks belong to the lost nodes.
+ * - The job backs up volumes (`backupPlanOf`), even if its run was complete.
  */
 function dropsRun(view: View, service: Service): boolean {
   if (scheduleOf(service.spec) === undefined) return false;
@@ -143,6 +150,7 @@ function lostHome(view: View, home: VolumeHome, { volumes }: SwarmRestore): Volu
       isLost: true as const,
     })),
     transfer: undefined,
+    // A user's permission for the next backup to begin a new history of snapshots does not carry over to the restored swarm.
     newHistoryAt: undefined,
     verification: verification && compact({ ...verification, request: undefined }),
     // the state may be older than the snapshot
@@ -160,6 +168,8 @@ function restoredRecovery(
   return compact({
     ...recovery,
     restore,
+    // `exported` is the digest of the storage settings in the user's recovery file, the file from which a swarm is restored. A digest
+    // that differs from the secret's would cause a warning that the file is outdated.
     exported: storageDigest(settings.text),
     nextRunAt: undefined,
     request: undefined,
