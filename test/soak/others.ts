@@ -2,7 +2,6 @@
 
 import { WEB_1 } from '../support/engine.ts';
 import type { Host } from '../support/hosts.ts';
-import { on } from '../support/network-hosts.ts';
 import { nodeIdOf } from '../support/swarm-hosts.ts';
 
 /** The service whose containers must run on, and where it is found. */
@@ -52,6 +51,8 @@ export async function settle(own: readonly Host[], replicas: number): Promise<re
 }
 
 async function otherOf(host: Host, scaledId: string): Promise<Other> {
-  const wireguardKey = await on(host, 'wg show nsw0 public-key');
+  const { code, stdout, stderr } = await host.exec(['wg', 'show', 'nsw0', 'public-key']);
+  if (code !== 0) throw new Error(`cannot read the WireGuard key of ${host.name}: ${stderr}`);
+  const wireguardKey = stdout.trim();
   return { id: await nodeIdOf(host), hostname: host.name, addr: host.ip, wireguardKey, scaledId };
 }
