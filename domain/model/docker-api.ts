@@ -114,8 +114,6 @@ export interface ApiService extends Versioned {
     readonly Message?: string;
     readonly StartedAt?: string;
   };
-  /** natswarm only: why the service differs from its spec. */
-  readonly Reasons?: readonly string[];
 }
 
 export interface ApiTask {
