@@ -16,16 +16,23 @@ export async function checkNamedVolumes(
   deployed: readonly ApiService[],
   submission: () => Promise<Submission>,
 ): Promise<void> {
-  const { services = {}, volumes = {} } = withoutDefaultNames(project);
-  const written = deployed
-    .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
-    .flatMap(({ Source = '', ReadOnly }) => (ReadOnly ? [] : Source));
-  const addsVolume = Object.values(services)
-    .flatMap((service) => service.volumes ?? [])
-    .flatMap(({ source = '', read_only: isReadOnly }) => (!isReadOnly && volumes[source]) || [])
-    .some(({ name, external }) => name !== undefined && !external && !written.includes(name));
-  if (!addsVolume) return;
+  if (!writesToNewNamedVolume(project, deployed)) return;
   const { error } = await checkRelease(host, await submission());
   if (hasReason(error, 'volume-in-use'))
     throw new Error(`nothing was deployed: ${userMessage(error)}`);
+}
+
+/** Reports whether the project writes to a volume with its own `name` that none of the deployed services writes to yet. */
+function writesToNewNamedVolume(project: ComposeProject, deployed: readonly ApiService[]): boolean {
+  const { services = {}, volumes = {} } = withoutDefaultNames(project);
+  const alreadyWritten = deployed
+    .flatMap(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+    .filter(({ ReadOnly }) => !ReadOnly)
+    .map(({ Source = '' }) => Source);
+  const mounts = Object.values(services).flatMap((service) => service.volumes ?? []);
+  return mounts.some(({ source = '', read_only: isReadOnly }) => {
+    const volume = volumes[source];
+    if (isReadOnly || !volume || volume.external) return false;
+    return volume.name !== undefined && !alreadyWritten.includes(volume.name);
+  });
 }

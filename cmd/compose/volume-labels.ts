@@ -4,7 +4,10 @@ import type { DaemonHost } from '../../client/host.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { readVolumeLabels } from '../../domain/volumes/recovery/volume-labels.ts';
 
-/** Throws for volume labels that the daemon would reject, before any part of the stack is deployed. Returns other problems as warnings. */
+/**
+ * Checks the backup labels of a project's volumes before any part of the stack is deployed. While recovery is enabled, the daemon rejects
+ * a label problem that it does not already warn about, so this throws for such a problem. Otherwise it returns the problems as warnings.
+ */
 export async function checkVolumeLabels(
   host: DaemonHost,
   volumes: Readonly<Record<string, { readonly labels?: Labels } | null>>,
@@ -17,7 +20,9 @@ export async function checkVolumeLabels(
   );
   if (found.length === 0) return [];
   const status = await new Client(host).call('recovery.status', {}).catch(() => undefined);
-  const added = found.find(({ problem }) => !status?.Warnings.some((one) => one.endsWith(problem)));
-  if (status?.Enabled && added) throw new Error(added.text);
+  const isAlreadyReported = (problem: string): boolean =>
+    status?.Warnings.some((warning) => warning.endsWith(problem)) ?? false;
+  const firstNew = found.find(({ problem }) => !isAlreadyReported(problem));
+  if (status?.Enabled && firstNew) throw new Error(firstNew.text);
   return found.map(({ text }) => text);
 }

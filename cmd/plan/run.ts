@@ -17,7 +17,12 @@ import {
 import { showWarnings } from '../release/follow.ts';
 import { checkRelease, type Verdict } from './check.ts';
 
-// A plan has a row for each object, with a mark: `+` created, `~` changed, `-` removed, `!` refused, `?` unknown whether it would change.
+// Previews a deploy, for `natswarm plan` and `natswarm deploy --dry-run`:
+// 1. The docker CLI runs against a proxy that records its write requests, the "steps", instead of applying them.
+// 2. The leader checks the resulting release without committing it. Its response is the "verdict".
+// 3. Each step is compared with the object's current state, which gives a row with a mark: `+` created, `~` changed, `-` removed,
+//    `!` refused, `?` unknown whether it would change.
+
 export interface PlanOptions extends StackDeployOptions {
   readonly host?: string;
   /** Secrets and configs get new content under their names. */
@@ -31,34 +36,42 @@ export interface PlanOptions extends StackDeployOptions {
 /** Resolves with what `docker stack deploy` would change, or rejects with its error. Sets exit code 1 for a refusal, and 2 for changes. */
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
-  // Runs the docker CLI against a proxy that records its write requests, the steps, instead of applying them.
   const { steps, cliOutput } = await rehearse(daemon, stack, options);
   const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
   const request = options.isRelease ? withResolveImage(submission, options) : submission;
   const verdict = await checkRelease(daemon, request);
-  const { refusal, warnings, secrets = [] } = verdict;
   const rows = await rowsOf(daemon, steps, options, verdict);
+  showPlanWarnings(cliOutput, verdict, options);
+  // The leader reports only its first refusal, which an existing `!` row already shows.
+  if (verdict.refusal && !rows.some(isRefusal)) rows.push(verdict.refusal);
+  const isRefused = rows.some(isRefusal);
+  const placement = options.isRelease && !isRefused ? await placementLines(daemon, steps) : [];
+  if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
+  process.exitCode = isRefused ? 1 : 2;
+  return [...rows.flatMap(linesOf), ...placement].join('\n');
+}
+
+const isRefusal = ({ mark }: PlanRow): boolean => mark === '!';
+
+const linesOf = ({ mark, text, details }: PlanRow): readonly string[] => [
+  `${mark} ${text}`,
+  ...details.map((detail) => `    ${detail}`),
+];
+
+/** Prints the warnings of the docker CLI and of the leader, and those about secrets that keep a newer value. */
+function showPlanWarnings(
+  cliOutput: string,
+  { refusal, warnings, secrets }: Verdict,
+  options: PlanOptions,
+): void {
   // `kept` means that the project has a value which `natswarm secret update` has since replaced. `natswarm deploy` keeps the newer value
   // and warns. `docker stack deploy` refuses such a secret, so it gets a `!` row instead.
-  const keptSecrets = [...secrets].filter(
+  const keptSecrets = [...(secrets ?? [])].filter(
     ([, change]) => change === 'kept' && options.renewsContents,
   );
   const secretWarnings = keptSecrets.map(([name]) => rotatedSecretWarning(name));
   // The docker CLI's warning about an unresolved image would contradict the refusal.
   showWarnings(refusal && options.isRelease ? '' : cliOutput, [...warnings, ...secretWarnings]);
-  // The leader reports only its first refusal, which an existing `!` row already shows.
-  if (refusal && rows.every(({ mark }) => mark !== '!')) rows.push(refusal);
-  const isRefused = rows.some(({ mark }) => mark === '!');
-  const placement = options.isRelease && !isRefused ? await placementLines(daemon, steps) : [];
-  if (rows.length === 0) return ['Nothing would change.', ...placement].join('\n');
-  process.exitCode = isRefused ? 1 : 2;
-  return rows
-    .flatMap(({ mark, text: line, details }) => [
-      `${mark} ${line}`,
-      ...details.map((detail) => `    ${detail}`),
-    ])
-    .concat(placement)
-    .join('\n');
 }
 
 /** Returns a table that previews on which node each stateful task would run and why, or no lines if there is no such task. */
@@ -94,8 +107,9 @@ async function rowsOf(
     const object = found as ApiObject | undefined;
     if (keepsJobs && step.verb === 'remove' && isOneOffJob(object?.Spec)) continue;
     const row = planRow(step, object, networks, { renewsContents, images, secrets });
-    // A refused deploy changes no secret.
-    if (row !== undefined && !(refusal && row.mark === '?')) rows.push(row);
+    // A `?` row is a secret that may change. It is left out if the deploy is refused, because then no secret changes.
+    if (row === undefined || (refusal && row.mark === '?')) continue;
+    rows.push(row);
   }
   // the CLI sends them in a random order
   return rows.sort((a, b) => compareText(a.text, b.text));

@@ -1,3 +1,5 @@
+// Waits until the HTTPS proxy serves its domains, and reports their URLs or problems. A domain has a certificate, and is "pending" until
+// that is ready. It also has routes, each from a path to a service.
 import { userMessage } from '../../client/user-message.ts';
 import { anyError, poll, retry } from '../../client/wait.ts';
 import { failureReport, type NamedProgress } from '../../compose/submit/failure.ts';
@@ -6,6 +8,8 @@ import type { ApiDomain } from '../../domain/model/api-domain.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import { httpRoutesOf } from '../../domain/spec/labels/http.ts';
 import { listed } from '../../domain/common/words.ts';
+
+type Route = ApiDomain['Routes'][number];
 
 /**
  * Wait times, ms. `limit` is the longest wait for pending domains. `error` is how long a route's error must last before it counts, because
@@ -26,12 +30,9 @@ export function settledDomains(
   tasksLimitMs: number = waitMs.limit,
 ): Promise<readonly ApiDomain[]> {
   const start = Date.now();
-  let [lastLine, lastShownAt, errorFreeAt] = ['', start, start];
-  const show = (line: string): void => {
-    if (line === lastLine && Date.now() - lastShownAt < waitMs.silence) return;
-    process.stderr.write(`${line}\n`);
-    [lastLine, lastShownAt] = [line, Date.now()];
-  };
+  const show = statusPrinter();
+  /** The time of the last poll at which no route had failed. */
+  let errorFreeAt = start;
   return poll(async () => {
     const domains = await retry(list, {
       limitMs: start + tasksLimitMs - Date.now(),
@@ -41,28 +42,44 @@ export function settledDomains(
     const now = Date.now();
     const routes = domains.flatMap(({ Routes }) => Routes);
     // `Waiting` says what a pending route waits for. `MayPass` marks an error that goes away if the application is only slow to start.
-    const isAwaited = ({ Waiting, MayPass }: (typeof routes)[number]): boolean =>
+    const isAwaited = ({ Waiting, MayPass }: Route): boolean =>
       now - start < tasksLimitMs && Boolean(Waiting ?? MayPass);
-    const waiting = routes.find(isAwaited);
-    const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
-    if (!routes.some((route) => route.Error && !isAwaited(route))) errorFreeAt = now;
+    const hasFailedRoute = routes.some((route) => route.Error && !isAwaited(route));
+    if (!hasFailedRoute) errorFreeAt = now;
+    const failingForMs = now - errorFreeAt;
     // A lasting error ends the wait, and the caller reports it. Returning undefined polls again.
-    if (now - errorFreeAt >= waitMs.error) return domains;
-    const hasError = errorFreeAt < now;
-    if (hasError) return undefined;
-    if (waiting === undefined && pending.length === 0) return domains;
-    const line = waiting
-      ? `Waiting: ${waiting.Waiting ?? waiting.Error}`
-      : `Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`;
-    show(line);
+    if (failingForMs >= waitMs.error) return domains;
+    if (failingForMs > 0) return undefined;
+
+    const awaitedRoute = routes.find(isAwaited);
+    if (awaitedRoute !== undefined) {
+      show(`Waiting: ${awaitedRoute.Waiting ?? awaitedRoute.Error}`);
+      return undefined;
+    }
+    const pending = now - start < waitMs.limit ? domains.filter(({ Pending }) => Pending) : [];
+    if (pending.length === 0) return domains;
+    show(`Waiting for ${listed(pending.map(({ ID }) => ID))}: ${reasonOf(pending[0])}`);
     return undefined;
   });
+}
+
+/** Returns a function that prints a status line, and repeats an unchanged line only after `waitMs.silence`. */
+function statusPrinter(): (line: string) => void {
+  let lastLine = '';
+  let lastShownAt = Date.now();
+  return (line) => {
+    if (line === lastLine && Date.now() - lastShownAt < waitMs.silence) return;
+    process.stderr.write(`${line}\n`);
+    lastLine = line;
+    lastShownAt = Date.now();
+  };
 }
 
 /** Returns the domain's error, or else the reason for its status. */
 export const reasonOf = (domain: ApiDomain | undefined): string | undefined =>
   domain?.Error ?? domain?.Reason;
 
+/** Returns the domains that route to the stack's services, each with only those routes. */
 async function domainsOfStack(api: StackApi): Promise<readonly ApiDomain[]> {
   const services = await api.list<ApiService>('services');
   const names = services.flatMap(({ Spec }) => (httpRoutesOf(Spec.Labels) ? Spec.Name : []));
@@ -82,25 +99,28 @@ export const siteLines = async (api: StackApi): Promise<readonly string[]> => [
 export async function siteReport(api: StackApi, limitMs: number): Promise<readonly string[]> {
   const domains = await settledDomains(() => domainsOfStack(api), limitMs);
   // The services with a route that has failed or is still waiting.
-  const unreachable = new Map(
-    domains.flatMap(({ Routes }) =>
-      Routes.flatMap(({ Service, Error: error, Waiting: text = error }): NamedProgress[] =>
-        text === undefined ? [] : [[Service, { state: 'failed', text }]],
-      ),
-    ),
-  );
+  const unreachable = new Map(domains.flatMap(({ Routes }) => Routes).flatMap(failureOf));
   if (unreachable.size > 0)
     throw new Error(await failureReport(api, 'cannot be reached', [...unreachable]));
   return [...new Set(domains.flatMap(linesOf))];
 }
 
+/** Returns a failure of the route's service if the route is still waiting or has an error, and otherwise nothing. */
+function failureOf({ Service, Waiting, Error: error }: Route): readonly NamedProgress[] {
+  const text = Waiting ?? error;
+  return text === undefined ? [] : [[Service, { state: 'failed', text }]];
+}
+
+/** Returns a line for each of the domain's routes: its URL, or a warning if it does not work. */
 function linesOf(domain: ApiDomain): readonly string[] {
   const { ID, Routes, Error: error, Reason } = domain;
-  const lines = Routes.map(({ Service, Path, RedirectTo, Status }) =>
-    ['ok', 'sleeping'].includes(Status) || (Status === 'unchecked' && !error)
-      ? `${Service}: https://${ID}${encodeURI(Path)}${RedirectTo ? ` redirects to ${RedirectTo}` : ''}`
-      : `Warning: ${ID}: ${reasonOf(domain)}`,
-  );
+  const lines = Routes.map(({ Service, Path, RedirectTo, Status }) => {
+    const isWorking = Status === 'ok' || Status === 'sleeping';
+    const mayBeWorking = Status === 'unchecked' && !error;
+    if (!isWorking && !mayBeWorking) return `Warning: ${ID}: ${reasonOf(domain)}`;
+    const redirect = RedirectTo ? ` redirects to ${RedirectTo}` : '';
+    return `${Service}: https://${ID}${encodeURI(Path)}${redirect}`;
+  });
   // An unchecked domain gets a warning, because its URL alone would suggest that it responds.
   const isDoubtful = domain.Status === 'unchecked' && Reason !== undefined;
   return isDoubtful ? [...lines, `Warning: ${ID} is unchecked: ${Reason}`] : lines;

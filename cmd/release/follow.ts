@@ -1,3 +1,5 @@
+// Follows a release, which is one deploy or rollback of a stack, and prints its progress. `natswarm deploy`, `natswarm plan` and
+// `natswarm release` also share the helpers here for output, retries and the size limit of a release.
 import { isTunnelLost } from '../../client/daemon-request.ts';
 import { userMessage } from '../../client/user-message.ts';
 import { isUnavailable, retry } from '../../client/wait.ts';
@@ -73,24 +75,26 @@ export const outcomeText = (stack: string, { Number: number, Outcome }: ReleaseV
  */
 export async function untilEnded(api: StackApi, call: ReleaseCall, id: string): Promise<void> {
   const narrator = new Narrator(printLine);
-  let [report, stepsShown] = ['', 0];
+  let report = '';
+  let rollbackStepsShown = 0;
   for await (const release of followRelease(call, id)) {
     const { Outcome, Failure, Undone, Waiting } = release;
-    const failure = async (summary: string): Promise<Error> =>
+    // The aftermath is the stack's current state, and the command that restores it.
+    const errorWithAftermath = async (summary: string): Promise<Error> =>
       new Error([summary, ...(await aftermathOf(api, release))].join('\n'));
     // The failure is reported once. If a rollback follows, `Undone` lists its steps and errors, and the loop goes on to show them.
     if (Failure && report === '') {
       report = await reportOf(api, Failure);
-      if (Outcome === 'failed' && !Undone) throw await failure(report);
+      if (Outcome === 'failed' && !Undone) throw await errorWithAftermath(report);
       warn(`natswarm: ${report}`);
     }
-    for (const step of Undone?.Steps.slice(stepsShown) ?? []) printLine(step);
-    stepsShown = Undone?.Steps.length ?? 0;
+    for (const step of Undone?.Steps.slice(rollbackStepsShown) ?? []) printLine(step);
+    rollbackStepsShown = Undone?.Steps.length ?? 0;
     narrator.show(progressOf(release));
     if (Waiting) narrator.show([[api.stack, { state: 'waiting', text: Waiting }]]);
-    if (Outcome === 'rolled-back') throw await failure(`${api.stack} was rolled back`);
+    if (Outcome === 'rolled-back') throw await errorWithAftermath(`${api.stack} was rolled back`);
     if (Outcome === 'failed')
-      throw await failure(
+      throw await errorWithAftermath(
         [`${api.stack} was only partly rolled back:`, ...(Undone?.Errors ?? [])].join('\n  '),
       );
     if (Outcome === 'replaced' || Outcome === 'cancelled')

@@ -73,12 +73,10 @@ export async function list(stack: string | undefined, options: ReleaseOptions): 
     throw new Error(`stack ${stack} has no releases; "natswarm deploy" records them`);
   if (options.format === 'json') return JSON.stringify(found);
   const texts = [];
-  for (const one of found)
-    texts.push(
-      historyLines(one, await waitsOf(one, options))
-        .map(printableLine)
-        .join('\n'),
-    );
+  for (const history of found) {
+    const lines = historyLines(history, await waitsOf(history, options));
+    texts.push(lines.map(printableLine).join('\n'));
+  }
   return texts.join('\n\n') || 'No stack has releases; "natswarm deploy" records them.';
 }
 
@@ -103,15 +101,10 @@ export async function rollback(
   const api = new StackApi(await findHost(host), stack);
   if (!dryRun && !detach) await requireServiceHealth(api.call, stack);
   const plan = await api.call('release.rollback', { id: stack, to, ignoreImages, dryRun: true });
-  printLine(`Roll ${stack} back to release ${plan.Restores}:`);
-  for (const line of plan.Changes.length > 0 ? changeLines(plan.Changes) : ['No service changes.'])
-    printLine(line);
-  for (const line of plan.Warnings ?? []) warn(`Warning: ${printableLine(line)}`);
-  const shouldConfirm = !dryRun && !force && process.stdin.isTTY;
-  if (
-    dryRun ||
-    (shouldConfirm && !(await isConfirmed('Volumes keep their present data.', 'roll back')))
-  )
+  showPreview(stack, plan);
+  if (dryRun) return 'Nothing was changed.';
+  const shouldConfirm = !force && process.stdin.isTTY;
+  if (shouldConfirm && !(await isConfirmed('Volumes keep their present data.', 'roll back')))
     return 'Nothing was changed.';
   const progressHint = `Run "natswarm release ls ${shellWord(stack)}" to check progress.`;
   const interruption = new Interruption(`Interrupted. ${progressHint}`);
@@ -136,4 +129,14 @@ export async function rollback(
   const restored = number === plan.Restores ? '' : `, which restores ${plan.Restores}`;
   const done = `Stack ${stack} is running release ${number}${restored}.`;
   return [done, ...(await siteLines(api))].join('\n');
+}
+
+function showPreview(
+  stack: string,
+  { Restores, Changes, Warnings }: ResponseOf<'release.rollback'>,
+): void {
+  printLine(`Roll ${stack} back to release ${Restores}:`);
+  if (Changes.length === 0) printLine('No service changes.');
+  for (const line of changeLines(Changes)) printLine(line);
+  for (const line of Warnings ?? []) warn(`Warning: ${printableLine(line)}`);
 }
