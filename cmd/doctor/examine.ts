@@ -1,3 +1,7 @@
+// Runs the checks of `natswarm doctor`, in this order: the daemon and its engine, the swarm (on a manager), this machine's programs,
+// kernel and disk, and the connections to other nodes. The daemon may be down: the checks that need its `/info` are then skipped.
+// Each check yields a `Finding`: `of` is what was checked, `said` is the message, and `todo` is the remedy.
+// `unchecked(id, of)` returns an error handler that yields a "could not be checked" finding.
 import { join } from 'node:path';
 import { Command } from 'commander';
 import type { TreeOfNode } from '../../api/routes/tree.ts';
@@ -33,6 +37,7 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   const findings: Finding[] = [];
   const info = await getJsonOfAnyVersion<ApiInfo>(host, '/info').catch((error: unknown) => {
     findings.push(unreachableFinding(errorText(error)));
+    return undefined;
   });
   const tablesDir = join(runDir, 'network', 'tables');
   if (info !== undefined) {
@@ -60,14 +65,11 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     runcFinding(await (info === undefined ? localRunc() : engineRunc(host))),
     ...(await machineFindings(stateDir, isWorker)),
   );
-  const { NodeID = '', NodeAddr = '', RemoteManagers = [] } = info?.Swarm ?? {};
-  const managers = (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));
+  const { NodeID = '' } = info?.Swarm ?? {};
+  const managers = otherManagers(info);
+  const managerAddrs = managers.map(({ Addr }) => Addr);
   const [removal, managerResults, networks] = await Promise.all([
-    removalFinding(
-      host,
-      stateDir,
-      managers.map(({ Addr }) => Addr),
-    ),
+    removalFinding(host, stateDir, managerAddrs),
     Promise.all(managers.map((manager) => managerChecks(manager, isWorker))),
     networkChecks(NodeID, tablesDir, settings.imagePort).catch((error: unknown) => ({
       findings: [unchecked('other-nodes', 'other nodes')(error)],
@@ -75,10 +77,18 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
     })),
   ]);
   peers.push(...managerResults, ...networks.peers);
-  // the other nodes drop the traffic of a removed node, which would look like a firewall
-  findings.push(...networks.findings, ...(removal ? [removal] : peerFindings(peers)));
+  findings.push(...networks.findings);
+  // The other nodes drop the traffic of a removed node. That would look like a firewall, so the findings about them are left out.
+  if (removal) findings.push(removal);
+  else findings.push(...peerFindings(peers));
   if (findings.some(({ verdict }) => verdict === 'bad')) process.exitCode = 1;
   return json === true ? JSON.stringify(findings) : renderFindings(findings);
+}
+
+/** Returns the managers that this node knows, except itself. */
+function otherManagers(info: ApiInfo | undefined): NonNullable<ApiInfo['Swarm']['RemoteManagers']> {
+  const { NodeAddr = '', RemoteManagers } = info?.Swarm ?? {};
+  return (RemoteManagers ?? []).filter(({ Addr }) => !Addr.startsWith(`${NodeAddr}:`));
 }
 
 /** Returns the settings that a daemon on this machine gets from the environment and the configuration file. */
@@ -98,32 +108,30 @@ const unreachableFinding = (said: string): Finding => ({
 const leaderlessToDo =
   'run natswarm doctor on each manager: one whose disk is read-only, full or slow counts as offline';
 
-function daemonFindings({
-  ServerVersion = '',
-  LiveRestoreEnabled,
-  Swarm,
-}: ApiInfo): readonly Finding[] {
-  const { LocalNodeState: state, Error: swarmError, NetworkError: said } = Swarm;
+/** Rates what the daemon's `/info` reports about the swarm, the engine and the network setup. */
+function daemonFindings(info: ApiInfo): readonly Finding[] {
+  const findings = [swarmStateFinding(info), liveRestoreFinding(info)];
+  const said = info.Swarm.NetworkError;
+  if (said) findings.push({ id: 'network-setup', of: 'network setup', verdict: 'bad', said });
+  return findings;
+}
+
+function swarmStateFinding({ Swarm }: ApiInfo): Finding {
+  const check = { id: 'daemon', of: 'daemon' };
+  const { LocalNodeState: state, Error: swarmError } = Swarm;
+  if (swarmError === '') return { ...check, verdict: 'ok', said: `responding; swarm: ${state}` };
+  const failure: Finding = { ...check, verdict: 'bad', said: swarmError };
+  return reasonByText(swarmError) === 'no-leader' ? { ...failure, todo: leaderlessToDo } : failure;
+}
+
+function liveRestoreFinding({ ServerVersion = '', LiveRestoreEnabled }: ApiInfo): Finding {
+  const check = { id: 'engine', of: 'engine' };
   const engine = `Docker Engine ${ServerVersion}`;
-  return [
-    swarmError === ''
-      ? { id: 'daemon', of: 'daemon', verdict: 'ok', said: `responding; swarm: ${state}` }
-      : {
-          id: 'daemon',
-          of: 'daemon',
-          verdict: 'bad',
-          said: swarmError,
-          ...(reasonByText(swarmError) === 'no-leader' && { todo: leaderlessToDo }),
-        },
-    LiveRestoreEnabled === true
-      ? { id: 'engine', of: 'engine', verdict: 'ok', said: engine }
-      : {
-          id: 'engine',
-          of: 'engine',
-          verdict: 'warning',
-          said: `${engine}; restarting it stops its containers`,
-          todo: 'set "live-restore": true in /etc/docker/daemon.json; natswarm supports it',
-        },
-    ...(said ? [{ id: 'network-setup', of: 'network setup', verdict: 'bad', said } as const] : []),
-  ];
+  if (LiveRestoreEnabled === true) return { ...check, verdict: 'ok', said: engine };
+  return {
+    ...check,
+    verdict: 'warning',
+    said: `${engine}; restarting it stops its containers`,
+    todo: 'set "live-restore": true in /etc/docker/daemon.json; natswarm supports it',
+  };
 }

@@ -18,15 +18,20 @@ export const machineFindings = async (
 ): Promise<readonly Finding[]> => [
   ...(await networksFindings(stateDir)),
   await diskFinding(stateDir, isWorker).catch(unchecked('disk', 'disk')),
-  // The listing is discarded: it only tests that the directory is readable. `certificateFindings` treats an unreadable certificate like
-  // a node outside a swarm, so a user without permissions would otherwise get no finding. A missing directory is not an error.
-  ...(await readdir(stateDir)
-    .catch(ifMissing([]))
-    .then(
-      () => certificateFindings(stateDir, Date.now()),
-      (error: unknown) => [unchecked('certificate', 'certificate')(error)],
-    )),
+  ...(await checkCertificateIfReadable(stateDir)),
 ];
+
+/**
+ * Checks the certificate, or reports that the state directory is not readable. `certificateFindings` alone treats an unreadable certificate
+ * like a node outside a swarm, so a user without permissions would get no finding. A missing directory is not an error.
+ */
+function checkCertificateIfReadable(stateDir: string): Promise<readonly Finding[]> {
+  const readTest = readdir(stateDir).catch(ifMissing([]));
+  return readTest.then(
+    () => certificateFindings(stateDir, Date.now()),
+    (error: unknown) => [unchecked('certificate', 'certificate')(error)],
+  );
+}
 
 /**
  * Checks that the node's certificate is being renewed in time. The verdict is `ok` before `renewBy`, `warning` from then on, and `bad` once

@@ -133,62 +133,91 @@ export async function networkChecks(
   if ((await readdir(tablesDir).catch(ifMissing([]))).length === 0)
     return { findings: [], peers: [] };
   const tables = new TableStore(new TableFiles(tablesDir), new ClusterNames());
-  const nodes = new Map<string, NodeRow>();
-  /** This node's own address on the ingress network, which other networks cannot reach. */
-  let ownIngressAddr: string | undefined;
-  /** The address at which this machine receives overlay traffic. */
-  let ownAddr: string | undefined;
-  let dataPort = 0;
-  /** The nodes on encrypted networks, and whether each has WireGuard. */
-  const hasWireguardByNode = new Map<string, boolean>();
-  for (const table of tables.all()) {
-    ownAddr ??= table.get('node', self)?.addr;
-    // an encrypted ingress network does not use the data path port
-    if (table.network?.isIngress && !table.network.isEncrypted && !table.hasNo('service'))
-      ownIngressAddr = table.get('node', self)?.mesh?.address;
-    dataPort = table.network?.dataPort ?? dataPort;
-    for (const node of table.all('node')) {
-      if (node.id !== self) nodes.set(node.id, { ...nodes.get(node.id), ...node });
-      if (table.network?.isEncrypted === true || node.encryptsTraffic)
-        hasWireguardByNode.set(node.id, node.wireguardKey !== undefined);
-    }
-  }
-  const peerChecks = [...nodes.values()].map(async ({ id, addr, mesh }): Promise<PeerChecks> => {
-    const peer = { node: id, name: addr };
-    if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
-      return { ...peer, isSilent: false, findings: [addressFamilyFinding(addr, ownAddr)] };
-    const checks: Promise<Finding>[] = [];
-    // `mesh` is the peer's place in the routing mesh: its ingress address, and the index that determines its WireGuard tunnel address.
-    if (mesh?.address && ownIngressAddr)
-      checks.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, ownIngressAddr));
-    // The tunnel is probed only if this node has WireGuard. A lack of WireGuard on this node is reported by the local checks.
-    if (mesh && hasWireguardByNode.has(id) && hasWireguardByNode.get(self))
-      checks.push(
-        hasWireguardByNode.get(id)
-          ? udpPathFinding(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index))
-          : Promise.resolve(withoutWireguard(addr)),
-      );
-    const [mtu, image, ...paths] = await Promise.all([
-      mtuFinding(addr),
-      probeTcp(addr, imagePort),
-      ...checks,
-    ]);
-    // The peer has responded to none of the probes.
-    const isSilent =
-      mtu.verdict === 'unknown' &&
-      image === 'no response' &&
-      paths.every(({ verdict }) => verdict !== 'ok');
-    return {
-      ...peer,
-      isSilent,
-      findings: [mtu, imagePortFinding(addr, imagePort, image), ...paths],
-    };
-  });
+  const overlay = overlayOf(tables, self);
+  const peerChecks = [...overlay.peers.values()].map((peer) => checkPeer(peer, overlay, imagePort));
   const networks = [...tables.all()].flatMap(({ network }) => network ?? []);
   const routes = await linuxMachine(tablesDir).routes();
   const exposure = exposureFinding([...(tables.nodes()?.all('node') ?? [])], self);
   const findings = [...rangeFindings(networks, routes), exposure];
-  return { findings, peers: withoutFormerNodes(await Promise.all(peerChecks), ownAddr) };
+  return { findings, peers: withoutFormerNodes(await Promise.all(peerChecks), overlay.ownAddr) };
+}
+
+/** What this node's network tables say about the paths to the other nodes. */
+interface Overlay {
+  /** The other nodes by ID. */
+  readonly peers: ReadonlyMap<string, NodeRow>;
+  /** The address at which this machine receives overlay traffic. */
+  readonly ownAddr: string | undefined;
+  /** This node's address on the ingress network. It is undefined if that network cannot be used to probe `dataPort`. */
+  readonly ownIngressAddr: string | undefined;
+  /** The UDP port of unencrypted overlay traffic (VXLAN). */
+  readonly dataPort: number;
+  /** This node has encrypted traffic, and has WireGuard for it. */
+  readonly usesWireguard: boolean;
+  /** The nodes that have encrypted traffic, and whether each has WireGuard. */
+  readonly hasWireguardByNode: ReadonlyMap<string, boolean>;
+}
+
+/** Merges the tables of all networks. `self` is this node's ID. */
+function overlayOf(tables: TableStore, self: string): Overlay {
+  const peers = new Map<string, NodeRow>();
+  const hasWireguardByNode = new Map<string, boolean>();
+  let ownAddr: string | undefined;
+  let ownIngressAddr: string | undefined;
+  let dataPort = 0;
+  for (const table of tables.all()) {
+    ownAddr ??= table.get('node', self)?.addr;
+    // An encrypted ingress network does not use the data path port.
+    const isPlainIngress = table.network?.isIngress && !table.network.isEncrypted;
+    if (isPlainIngress && !table.hasNo('service'))
+      ownIngressAddr = table.get('node', self)?.mesh?.address;
+    dataPort = table.network?.dataPort ?? dataPort;
+    for (const node of table.all('node')) {
+      if (node.id !== self) peers.set(node.id, { ...peers.get(node.id), ...node });
+      const hasEncryptedTraffic = table.network?.isEncrypted === true || node.encryptsTraffic;
+      if (hasEncryptedTraffic) hasWireguardByNode.set(node.id, node.wireguardKey !== undefined);
+    }
+  }
+  const usesWireguard = hasWireguardByNode.get(self) === true;
+  return { peers, ownAddr, ownIngressAddr, dataPort, usesWireguard, hasWireguardByNode };
+}
+
+/** Probes another node's path MTU, its image port, and the tunnels to it. */
+async function checkPeer(node: NodeRow, overlay: Overlay, imagePort: number): Promise<PeerChecks> {
+  const { id, addr } = node;
+  const { ownAddr } = overlay;
+  const peer = { node: id, name: addr };
+  if (ownAddr !== undefined && isIPv6(addr) !== isIPv6(ownAddr))
+    return { ...peer, isSilent: false, findings: [addressFamilyFinding(addr, ownAddr)] };
+  const tunnelProbes = probeTunnels(node, overlay);
+  const [mtu, image, ...tunnels] = await Promise.all([
+    mtuFinding(addr),
+    probeTcp(addr, imagePort),
+    ...tunnelProbes,
+  ]);
+  // The peer has responded to none of the probes.
+  const isSilent =
+    mtu.verdict === 'unknown' &&
+    image === 'no response' &&
+    tunnels.every(({ verdict }) => verdict !== 'ok');
+  const findings = [mtu, imagePortFinding(addr, imagePort, image), ...tunnels];
+  return { ...peer, isSilent, findings };
+}
+
+/** Starts a probe of each tunnel that both nodes use: VXLAN, and WireGuard. */
+function probeTunnels({ id, addr, mesh }: NodeRow, overlay: Overlay): readonly Promise<Finding>[] {
+  const { ownIngressAddr, dataPort, usesWireguard, hasWireguardByNode } = overlay;
+  // `mesh` is the peer's place in the routing mesh: its ingress address, and the index that determines its WireGuard tunnel address.
+  if (!mesh) return [];
+  const probes: Promise<Finding>[] = [];
+  if (mesh.address && ownIngressAddr)
+    probes.push(udpPathFinding(addr, dataPort, 'overlay', mesh.address, ownIngressAddr));
+  // A lack of WireGuard on this node is reported by the local checks.
+  if (!usesWireguard || !hasWireguardByNode.has(id)) return probes;
+  if (hasWireguardByNode.get(id))
+    probes.push(udpPathFinding(addr, wireguardPort, 'encrypted', tunnelAddress(mesh.index)));
+  else probes.push(Promise.resolve(withoutWireguard(addr)));
+  return probes;
 }
 
 /**

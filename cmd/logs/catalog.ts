@@ -42,7 +42,10 @@ const servicesPerRequest = 100;
 /** How long a refresh is retried, ms. That covers an election, or a service that is removed between two requests. */
 const retryMs = 10_000;
 
-/** The services and tasks that the command's arguments select. */
+/**
+ * The services and tasks that the arguments of `natswarm logs` select. `Catalog.of` resolves the arguments once, into `targets`: stacks,
+ * services, replicas or single tasks. Each `refresh` then replaces the other fields with what those targets cover at that time.
+ */
 export class Catalog {
   readonly targets: readonly LogTarget[];
   services: readonly ApiService[] = [];
@@ -83,16 +86,23 @@ export class Catalog {
     const hosts = new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname]));
     const scopes = new Map(selected.map((service) => [service.ID, scopeOf(service)]));
     const otherTasks = new Set<string>();
-    const tasks = (await tasksOf(this.#client, [...scopes.keys()])).flatMap((task) => {
+    const tasks: LogTask[] = [];
+    for (const task of await tasksOf(this.#client, [...scopes.keys()])) {
       const { ID = '', NodeID, ServiceID } = task;
       const scope = scopes.get(ServiceID);
-      if (!NodeID || scope === undefined) return [];
-      const place = { ...scope, id: ID, slot: slotOf(task) };
-      if (this.targets.some((target) => coversTask(target, place)))
-        return { ...task, ID, NodeID, service: scope.service, host: hosts.get(NodeID) || NodeID };
-      otherTasks.add(ID);
-      return [];
-    });
+      if (!NodeID || scope === undefined) continue;
+      const identity = { ...scope, id: ID, slot: slotOf(task) };
+      const isSelected = this.targets.some((target) => coversTask(target, identity));
+      if (isSelected)
+        tasks.push({
+          ...task,
+          ID,
+          NodeID,
+          service: scope.service,
+          host: hosts.get(NodeID) || NodeID,
+        });
+      else otherTasks.add(ID);
+    }
     tasks.sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
     this.services = selected;
     this.tasks = new Map(tasks.map((task) => [task.ID, task]));
@@ -158,11 +168,12 @@ async function taskNamed(
   const [, service = '', slot = '', id] = /^([^.]+)\.(\w+)(?:\.(\w+)(?:@.+)?)?$/.exec(word) ?? [];
   const owner = services.find(({ Spec }) => Spec.Name === service);
   // A global service's task has no slot number. Its name has the node's ID in that place, and its log label has 0.
-  const found = (await tasksOf(client, owner ? [owner.ID] : [])).filter(
-    (task) =>
-      (slot === slotOf(task) || (id !== undefined && slot === '0' && !task.Slot)) &&
-      task.ID?.startsWith(id ?? ''),
-  );
+  const isInSlot = (task: ApiTask): boolean => {
+    const isGlobalLogLabel = id !== undefined && slot === '0' && !task.Slot;
+    return slot === slotOf(task) || isGlobalLogLabel;
+  };
+  const tasks = await tasksOf(client, owner ? [owner.ID] : []);
+  const found = tasks.filter((task) => isInSlot(task) && task.ID?.startsWith(id ?? ''));
   if (found.length === 0) return undefined;
   if (id === undefined) return { service, slot };
   if (found.length > 1) throw new Error(`task ${word} is ambiguous; use more of its ID`);

@@ -36,25 +36,40 @@ export class DeletedTasks {
 
   /** Processes one event whose action is in `lifeActions`. Callers pass the oldest first. */
   add({ type, time, data }: TaskEvent): void {
-    const { id, service, stack, slot, node = '', state, previousState } = data;
-    const owner = service.name.replace(jobSuffix, '');
-    const scope = { service: service.name, stack, template: owner };
-    const task = { ...scope, id, slot: slotOf({ Slot: slot, NodeID: node }) };
-    if (this.#listed.has(id) || !this.#targets.some((target) => coversTask(target, task))) return;
-    // A shutdown request repeats the state of a task that may have ended long before.
-    const isNewEnd = state !== previousState;
-    // A task that was stopped before its start has no log.
-    const hasRun =
-      state !== 'shutdown' || previousState === 'running' || previousState === 'starting';
-    if (type === 'natswarm.task.removed') {
-      // A task without an earlier event counts if it was still running when it was deleted.
-      if (this.#ran.get(id) ?? state === 'running')
-        this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
-      this.#ran.delete(id);
-    } else if (state === 'starting')
+    const { id, state } = data;
+    if (this.#listed.has(id) || !this.#isSelected(data)) return;
+    if (type === 'natswarm.task.removed') this.#countRemoval(data);
+    else if (state === 'starting')
       this.#ran.getOrInsertComputed(id, () => Date.parse(time) < this.#untilMs);
-    else if (isNewEnd && hasRun) this.#ran.getOrInsertComputed(id, () => true);
+    else if (endsRun(data)) this.#ran.getOrInsertComputed(id, () => true);
   }
+
+  #isSelected(data: DataOf<'task'>): boolean {
+    const { id, service, stack, slot, node = '' } = data;
+    const scope = { service: service.name, stack, template: ownerOf(data) };
+    const task = { ...scope, id, slot: slotOf({ Slot: slot, NodeID: node }) };
+    return this.#targets.some((target) => coversTask(target, task));
+  }
+
+  #countRemoval(data: DataOf<'task'>): void {
+    const owner = ownerOf(data);
+    // A task without an earlier event counts if it was still running when it was deleted.
+    const ranInPeriod = this.#ran.get(data.id) ?? data.state === 'running';
+    if (ranInPeriod) this.counts.set(owner, (this.counts.get(owner) ?? 0) + 1);
+    this.#ran.delete(data.id);
+  }
+}
+
+/** Returns the name under which a task is counted: that of its service, or of its job's template. */
+const ownerOf = ({ service }: DataOf<'task'>): string => service.name.replace(jobSuffix, '');
+
+/** Reports whether an event, which is neither a start nor a removal, marks the end of a task that has run. */
+function endsRun({ state, previousState }: DataOf<'task'>): boolean {
+  // A shutdown request repeats the state of a task that may have ended long before.
+  if (state === previousState) return false;
+  if (state !== 'shutdown') return true;
+  // A task that was stopped before its start has no log.
+  return previousState === 'running' || previousState === 'starting';
 }
 
 /** A service's first tasks are created within this time, ms. */

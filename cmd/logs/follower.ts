@@ -40,6 +40,12 @@ interface Stream {
  *
  * A task is "active" until it reaches a terminal state, when it has "ended". It is "finished" once its log has also been read to the end.
  * The `Catalog` lists the services and tasks that the user has selected, and a "refresh" reads that list again.
+ *
+ * An instance is used once:
+ * 1. `open` opens the streams. The caller then prints the past lines, and records them in `seen`.
+ * 2. `run` starts the loops that work concurrently: `#followService` prints the stream of one service, `#refreshOnEvents` refreshes when
+ *    the swarm changes, and `#refreshUntil` refreshes periodically. Each refresh starts and closes streams as needed.
+ * 3. `#end` settles when nothing more can arrive, or when a loop fails. `#stopping` then ends the loops.
  */
 export class Follower {
   /** The lines that were already read. It removes duplicates, because every stream overlaps what was read before. */
@@ -50,6 +56,7 @@ export class Follower {
   readonly #stopping = new AbortController();
   /** Reads the services and tasks again on request, one refresh at a time. */
   readonly #refreshes: Rounds<void>;
+  /** Limits how many requests for logs run at once. */
   readonly #reads = new Queue(poolSize);
   /** The open streams by service ID. */
   readonly #streams = new Map<string, Stream>();
@@ -94,17 +101,18 @@ export class Follower {
     }
     this.#followServices();
     const events = filtered('/events', { scope: ['swarm'], type: ['task', 'service'] });
-    this.#spawn(client.stream(events, signal).then((response) => this.#watch(response)));
+    this.#spawn(client.stream(events, signal).then((response) => this.#refreshOnEvents(response)));
     this.#spawn(this.#refreshUntil(period.until));
     await this.#end.promise.finally(() => this.#stopping.abort());
   }
 
+  /** Lets work continue in the background. Its failure ends the command. */
   #spawn(work: Promise<unknown>): void {
     work.catch(this.#end.reject);
   }
 
   /** Refreshes the catalog after each task or service event, except those of services that are not selected. */
-  async #watch(events: AsyncIterable<Buffer>): Promise<void> {
+  async #refreshOnEvents(events: AsyncIterable<Buffer>): Promise<void> {
     this.#spawn(this.#refreshes.next());
     for await (const line of linesOf(chunksOf(events))) {
       const { Actor } = JSON.parse(line) as { Actor: { Attributes: Record<string, string> } };
@@ -133,25 +141,42 @@ export class Follower {
   async #refresh(): Promise<void> {
     const previousTasks = this.#catalog.tasks;
     await this.#catalog.refresh(Number.POSITIVE_INFINITY);
-    const { tasks, services } = this.#catalog;
+    this.#noteDeletedTasks(previousTasks);
+    this.#closeIdleStreams();
+    this.#printNewHealthFailures();
+    this.#followServices();
+  }
+
+  /** Moves the tasks that the catalog no longer lists to `#deleted`, and drops the state that is no longer needed for them. */
+  #noteDeletedTasks(previousTasks: ReadonlyMap<string, LogTask>): void {
+    const { tasks } = this.#catalog;
     for (const [id, task] of previousTasks)
       if (!tasks.has(id)) setNewest(this.#deleted, id, task, deletedTasksMax);
     this.seen.keep({ has: (id) => tasks.has(id) || this.#deleted.has(id) });
     this.#finished = this.#finished.intersection(tasks);
     this.#healthCheckShown = this.#healthCheckShown.intersection(tasks);
-    // Deleted tasks cannot be read again, so the stream of a service that is removed or scaled to zero is left to deliver their last lines.
-    for (const { ID } of services) {
+  }
+
+  /**
+   * Closes the streams of the services whose tasks have all ended. The stream of a service that is removed or scaled to zero stays open
+   * to deliver the last lines of its tasks, because deleted tasks cannot be read again.
+   */
+  #closeIdleStreams(): void {
+    for (const { ID } of this.#catalog.services) {
       // "Evidence" is the failed tasks that the swarm keeps only for their logs.
-      const isScaledDown =
-        withoutEvidence(this.#catalog.tasksOf(ID)).length === 0 && !this.#selectsOnlyTasks;
+      const hasNoTasks = withoutEvidence(this.#catalog.tasksOf(ID)).length === 0;
+      const isScaledDown = hasNoTasks && !this.#selectsOnlyTasks;
       if (!this.#hasActiveTasks(ID) && !isScaledDown) this.#streams.get(ID)?.closing.abort();
     }
-    for (const task of tasks.values()) {
+  }
+
+  /** Prints the output of each unhealthy task's health check, once per task. */
+  #printNewHealthFailures(): void {
+    for (const task of this.#catalog.tasks.values()) {
       if (task.Status.Reason !== 'unhealthy' || this.#healthCheckShown.has(task.ID)) continue;
       this.#healthCheckShown.add(task.ID);
       this.#spawn(this.#reads.run(async () => this.#print(await this.#source.healthLines(task))));
     }
-    this.#followServices();
   }
 
   /** Reports whether only individual tasks are selected. */
@@ -169,19 +194,23 @@ export class Follower {
 
   /** Starts to follow each service that has unread tasks. Ends the command if none is followed, and the selection cannot get new tasks. */
   #followServices(): void {
-    const { services, targets, tasks } = this.#catalog;
+    const { tasks } = this.#catalog;
     const unfinished = tasks.values().filter(({ ID }) => !this.#finished.has(ID));
     for (const { ServiceID: id } of unfinished) {
       if (this.#followed.has(id)) continue;
       this.#followed.add(id);
       this.#spawn(this.#followService(id));
     }
-    const mayGetTasks = targets.some(
-      ({ stack, service, task }) =>
-        stack !== undefined ||
-        (task === undefined && services.some(({ Spec }) => Spec.Name === service)),
-    );
-    if (this.#followed.size === 0 && !mayGetTasks) this.#end.resolve();
+    if (this.#followed.size === 0 && !this.#mayGetNewTasks()) this.#end.resolve();
+  }
+
+  /** Reports whether the selection can get new tasks: it has a stack, or a service that still exists. */
+  #mayGetNewTasks(): boolean {
+    const { services, targets } = this.#catalog;
+    return targets.some(({ stack, service, task }) => {
+      if (stack !== undefined) return true;
+      return task === undefined && services.some(({ Spec }) => Spec.Name === service);
+    });
   }
 
   /** Prints a service's stream while the service has active tasks, reopening it if it ends. Then it finishes the ended tasks' logs. */
@@ -207,10 +236,15 @@ export class Follower {
   /** Opens a service's stream. If the user has selected just one of its tasks by ID, only that task's log is streamed. */
   async #open(serviceId: string, tail = Number.POSITIVE_INFINITY): Promise<Stream> {
     const closing = new AbortController();
-    const [only, ...others] = this.#catalog.tasksOf(serviceId);
-    const isOneTask = others.length === 0 && this.#selectsOnlyTasks;
-    const of = (isOneTask && only) || serviceId;
-    const log = await this.#source.open({ of, tail, follow: true, signal: closing.signal });
+    const [firstTask, ...otherTasks] = this.#catalog.tasksOf(serviceId);
+    const isOneTask = firstTask !== undefined && otherTasks.length === 0 && this.#selectsOnlyTasks;
+    const taskOrService = isOneTask ? firstTask : serviceId;
+    const log = await this.#source.open({
+      of: taskOrService,
+      tail,
+      follow: true,
+      signal: closing.signal,
+    });
     this.#streams.set(serviceId, { log, closing });
     return { log, closing };
   }
@@ -225,10 +259,11 @@ export class Follower {
 
   /** Passes on a task's whole log. If the log begins after the last line seen before, it warns that log rotation has deleted lines. */
   async *#checkingOverlap(log: WholeLines, task: LogTask): AsyncGenerator<readonly TaskLine[]> {
-    let last = this.seen.lastTimeOf(task.ID);
+    let lastSeenTime = this.seen.lastTimeOf(task.ID);
     for await (const lines of log) {
-      if (last !== undefined && (lines[0]?.time ?? '') > last) warnOfRotation(task);
-      last = undefined;
+      if (lastSeenTime !== undefined && (lines[0]?.time ?? '') > lastSeenTime) warnOfRotation(task);
+      // Only the first batch is compared.
+      lastSeenTime = undefined;
       yield lines;
     }
   }
@@ -244,7 +279,19 @@ export class Follower {
       if (lines.some(isUnknown)) await this.#refreshes.next();
       for (const { task } of lines.filter(isUnknown))
         setNewest(ignored, task, true, deletedTasksMax);
-      await this.#print(lines.filter((line) => this.#isContainerLine(line) && isNew(line)));
+      const newLines: TaskLine[] = [];
+      for (const line of lines) {
+        const task = this.#taskOf(line.task);
+        if (task === undefined) continue;
+        if (isNotice(line, task)) {
+          this.#showNotice(line, task);
+          continue;
+        }
+        // The task's node is sending lines, so its next outage is reported again.
+        this.#unreachableNodes.delete(task.NodeID);
+        if (isNew(line)) newLines.push(line);
+      }
+      await this.#print(newLines);
     }
   }
 
@@ -252,25 +299,14 @@ export class Follower {
     return this.#catalog.tasks.get(id) ?? this.#deleted.get(id);
   }
 
-  /**
-   * Reports whether a selected task wrote the line. The daemon also inserts notices into a stream, about deleted lines or an unreachable
-   * node. For such a notice, this prints a warning and returns false. It updates `#unreachableNodes`, to warn only once per outage.
-   */
-  #isContainerLine({ task: id, text }: TaskLine): boolean {
-    const task = this.#taskOf(id);
-    if (task === undefined) return false;
-    if (text === linesDeletedText || text === linesInDoubtText) {
-      warnOfRotation(task, text === linesDeletedText ? 'has' : 'may have');
-      return false;
+  /** Prints one of the daemon's notices as a warning. An unreachable node is reported only once per outage. */
+  #showNotice({ text }: TaskLine, task: LogTask): void {
+    if (text === linesDeletedText) warnOfRotation(task, 'has');
+    else if (text === linesInDoubtText) warnOfRotation(task, 'may have');
+    else if (!this.#unreachableNodes.has(task.NodeID)) {
+      progress(printableLine(nodeAwayText(task.host)));
+      this.#unreachableNodes.add(task.NodeID);
     }
-    const { NodeID, host } = task;
-    if (text !== nodeAwayText(NodeID)) {
-      this.#unreachableNodes.delete(NodeID);
-      return true;
-    }
-    if (!this.#unreachableNodes.has(NodeID)) progress(printableLine(nodeAwayText(host)));
-    this.#unreachableNodes.add(NodeID);
-    return false;
   }
 
   async #print(lines: readonly TaskLine[]): Promise<void> {
@@ -281,6 +317,10 @@ export class Follower {
     await print(texts.join(''));
   }
 }
+
+/** Reports whether the daemon, not the task, wrote the line: a notice about deleted lines, or about an unreachable node. */
+const isNotice = ({ text }: TaskLine, { NodeID }: LogTask): boolean =>
+  text === linesDeletedText || text === linesInDoubtText || text === nodeAwayText(NodeID);
 
 const warnOfRotation = (task: LogTask, verb: 'has' | 'may have' = 'has'): boolean =>
   progress(`Warning: log rotation ${verb} deleted lines of ${labelOf(task)} before they were read`);

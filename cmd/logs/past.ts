@@ -46,18 +46,17 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     const tasks = this.#options.tasks.filter(
       (task) => hasLog(task) && !source.stoppedBeforePeriod(task),
     );
-    // This takes the streamed tasks out of the list, which leaves those to spool.
-    const streamed = Number.isFinite(tail) ? [] : tasks.splice(-streamsMax);
+    const streamed = Number.isFinite(tail) ? [] : tasks.slice(-streamsMax);
+    const spooled = tasks.slice(0, tasks.length - streamed.length);
     await using spool = new Spool();
     const queue = new Queue(streamsMax);
-    // The output of failed health checks is merged in like a further log.
-    const stored = await Promise.all([
-      ...tasks.map((task) => queue.run(() => this.#store(task, spool))),
-      ...this.#options.tasks
-        .filter(({ Status }) => Status.Reason === 'unhealthy' || Status.State === 'starting')
-        .filter((task) => this.#mayHaveLines(task))
-        .map((task) => queue.run(async () => spool.store([await source.healthLines(task)]))),
-    ]);
+    const spoolingLogs = spooled.map((task) => queue.run(() => this.#store(task, spool)));
+    // The output of a task's failed health check is merged in like a further log.
+    const spoolingHealthChecks = this.#options.tasks
+      .filter((task) => mayHaveFailedCheck(task) && this.#mayHaveLines(task))
+      .map((task) => queue.run(async () => spool.store([await source.healthLines(task)])));
+    const stored = await Promise.all([...spoolingLogs, ...spoolingHealthChecks]);
+    // The number of lines that precede the last `tail` ones. It is negative if there are fewer.
     const surplus = stored.reduce((sum, { count }) => sum + count, 0) - tail;
     this.isCut = surplus > 0;
     const logs = [
@@ -94,9 +93,9 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     const { until } = source.period;
     const fail = (reason: string): void =>
       source.noteFailure(task, reason, this.#mayHaveLines(task));
-    // each request to a silent node takes seconds
+    // An unavailable node is not tried again, because each request to it would take seconds.
     if (source.unavailable.has(task.NodeID)) return fail(nodeUnavailableText(task.NodeID));
-    const end = Number.isFinite(until) ? lineTimeAt(until + disorderMs) : undefined;
+    const stopTime = Number.isFinite(until) ? lineTimeAt(until + disorderMs) : undefined;
     const done = new AbortController();
     // With `--follow`, a running task's incomplete last line is left out, because the following stream delivers it whole.
     const dropsUnfinished = seen !== undefined && !hasEnded(task);
@@ -106,19 +105,19 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
         showWarning(`task ${task.ID} was deleted before its log was read`);
       return;
     }
-    const remind = (): NodeJS.Timeout =>
+    const startSilenceTimer = (): NodeJS.Timeout =>
       setTimeout(() => {
         if (!source.unavailable.has(task.NodeID))
           showStatus(`… waiting for node ${printableLine(task.host)}`);
       }, silenceMs);
-    let timer = remind();
+    let timer = startSilenceTimer();
     try {
       for await (const lines of log) {
         clearTimeout(timer);
         if (seen !== undefined) for (const line of lines) seen.add(line);
         yield lines.filter(source.isInPeriod);
-        if (end !== undefined && (lines.at(-1)?.time ?? '') > end) return;
-        timer = remind();
+        if (stopTime !== undefined && (lines.at(-1)?.time ?? '') > stopTime) return;
+        timer = startSilenceTimer();
       }
     } finally {
       clearTimeout(timer);
@@ -136,3 +135,6 @@ export class PastLines implements AsyncIterable<readonly TaskLine[]> {
     return !isEarlier && !isLater;
   }
 }
+
+const mayHaveFailedCheck = ({ Status }: LogTask): boolean =>
+  Status.Reason === 'unhealthy' || Status.State === 'starting';

@@ -39,14 +39,16 @@ export async function showLogs(words: readonly string[], flags: LogFlags): Promi
     streamsMax: isRelayed || isFollowing ? poolSize : streamsMax,
     seen: follower?.seen,
   });
-  const warn = (from: number): Promise<void> =>
-    warnOfDeleted(client.host, catalog, { ...source.period, since: from });
-  // Warns about deleted tasks whose lines are missing. If `--tail` cuts lines off, only the time since the first printed line matters, so
-  // that warning has to wait until the lines are printed.
-  const earlyWarning = Number.isFinite(tail) ? undefined : warn(source.period.since);
-  const first = await printPast(past, catalog, format);
-  const from = past.isCut ? first : source.period.since;
-  await Promise.all([earlyWarning ?? (from === undefined || warn(from)), follower?.run(format)]);
+  // Warns about the deleted tasks whose lines are missing since the given time.
+  const warnSince = (sinceMs: number): Promise<void> =>
+    warnOfDeleted(client.host, catalog, { ...source.period, since: sinceMs });
+  // Without `--tail`, the whole period is printed, so the search for deleted tasks starts now. With it, only the time since the first
+  // printed line may matter, so the search waits until the lines are printed.
+  let warning = Number.isFinite(tail) ? undefined : warnSince(source.period.since);
+  const firstLineTime = await printPast(past, catalog, format);
+  const printedSince = past.isCut ? firstLineTime : source.period.since;
+  if (printedSince !== undefined) warning ??= warnSince(printedSince);
+  await Promise.all([warning, follower?.run(format)]);
   if (!source.isComplete) process.exitCode = 1;
   return undefined;
 }

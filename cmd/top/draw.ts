@@ -1,3 +1,5 @@
+// Renders one frame of `natswarm top` as lines of text. From top to bottom, a frame has the swarm's overall status, its problems, the
+// table of nodes, the table of services or tasks, and the key help. Problems and rows that do not fit are counted as "… N more".
 import type { State } from '../../dashboard/model/state.ts';
 import { compare } from '../../dashboard/model/tally.ts';
 import { silentNodesNote } from '../../dashboard/model/usage-words.ts';
@@ -50,44 +52,51 @@ export function draw(
   size: Size,
   { selection, hasColours }: { readonly selection?: Selection; readonly hasColours: boolean },
 ): readonly string[] {
-  const { state } = snapshot;
-  const keys = selection === undefined ? [] : [keysOf(selection)];
-  const maxLines = Math.max(0, size.rows - keys.length);
-  const top = [
+  const keyHelp = selection === undefined ? [] : [keysOf(selection)];
+  const bodyHeight = Math.max(0, size.rows - keyHelp.length);
+  const header = [
     verdictLine(snapshot),
-    ...problemLines(state, Math.floor(maxLines / 3)),
+    ...problemLines(snapshot.state, Math.floor(bodyHeight / 3)),
     ...usageNote(snapshot),
   ];
-  const nodes = filterAndSort(nodeRows(state), selection);
-  // the usage of a lost connection is outdated
-  const usage = snapshot.connection.kind === 'live' ? snapshot.usage?.overview : undefined;
-  const [titles, rows] = selection?.showsTasks
-    ? [taskTitles, filterAndSort(taskRows(usage), selection)]
-    : [serviceTitles, filterAndSort(serviceRows(state, usage), selection)];
-  const tasks = selection === undefined ? taskRows(usage) : [];
-  // two empty lines and two lines of titles
-  const tableLines = Math.max(0, maxLines - top.length - 4);
-  // The node table gets up to half of the lines, plus the lines that the table of services or tasks does not need.
-  const nodeLines = Math.min(
-    nodes.length,
-    Math.max(Math.ceil(tableLines / 2), tableLines - rows.length),
-  );
-  const lines = [
-    ...top,
-    empty,
-    ...table(nodeTitles, nodes, nodeLines, size.columns),
-    empty,
-    ...table(titles, rows, tableLines - nodeLines, size.columns),
-    ...(tasks.length === 0 ? [] : [empty, ...table(taskTitles, tasks, tableLines, size.columns)]),
-  ].slice(0, maxLines);
-  // the keys stay at the bottom
-  if (keys.length > 0) while (lines.length < maxLines) lines.push(empty);
-  return [...lines, ...keys].slice(0, size.rows).map(({ text, colour }) => {
+  const tableArea = { columns: size.columns, rows: bodyHeight - header.length };
+  const body = [...header, ...tables(snapshot, tableArea, selection)].slice(0, bodyHeight);
+  // Empty lines keep the key help at the bottom of the screen.
+  if (keyHelp.length > 0) while (body.length < bodyHeight) body.push(empty);
+  return [...body, ...keyHelp].slice(0, size.rows).map(({ text, colour }) => {
     const clipped = clip(text.trimEnd(), size.columns);
     return hasColours && colour ? `\x1b[${codes[colour]}m${clipped}\x1b[0m` : clipped;
   });
 }
 
+/** Renders the node table and the main table, which lists services or tasks. Without `selection`, a table of tasks follows. */
+function tables(snapshot: Snapshot, area: Size, selection: Selection | undefined): readonly Line[] {
+  const { state, connection } = snapshot;
+  // The usage is outdated once the connection is lost.
+  const usage = connection.kind === 'live' ? snapshot.usage?.overview : undefined;
+  const nodes = filterAndSort(nodeRows(state), selection);
+  const mainTitles = selection?.showsTasks ? taskTitles : serviceTitles;
+  const mainRows = filterAndSort(
+    selection?.showsTasks ? taskRows(usage) : serviceRows(state, usage),
+    selection,
+  );
+  // Each of the two tables also takes an empty line and a line of titles.
+  const rowsHeight = Math.max(0, area.rows - 4);
+  // The node table gets up to half of the lines, plus the lines that the main table does not need.
+  const nodesHeightMax = Math.max(Math.ceil(rowsHeight / 2), rowsHeight - mainRows.length);
+  const nodesHeight = Math.min(nodes.length, nodesHeightMax);
+  const lines = [
+    empty,
+    ...table(nodeTitles, nodes, nodesHeight, area.columns),
+    empty,
+    ...table(mainTitles, mainRows, rowsHeight - nodesHeight, area.columns),
+  ];
+  const tasks = selection === undefined ? taskRows(usage) : [];
+  if (tasks.length === 0) return lines;
+  return [...lines, empty, ...table(taskTitles, tasks, rowsHeight, area.columns)];
+}
+
+/** Renders the swarm's overall status. */
 function verdictLine({ state, connection }: Snapshot): Line {
   const { tone, title, more } = verdictOf({ state, connection, count: state.troubles.length });
   const isWrong = tone === 'wrong';
@@ -143,25 +152,33 @@ function table(
   columns: number,
 ): readonly Line[] {
   const shown = rows.length <= maxLines ? rows : rows.slice(0, Math.max(0, maxLines - 1));
-  const cells = [titles, ...shown.map((row) => row.cells)];
-  const widths = titles.map((_, i) =>
-    cells.reduce((most, row) => Math.max(most, widthOf(row[i] ?? '')), 0),
-  );
-  // Only the first column, the names, shrinks to fit the terminal.
-  const [first = 0, ...others] = widths;
-  const excess = Math.max(0, (others.at(-1) ?? 0) - lastWidthMax);
-  const needed = others.reduce((sum, width) => sum + gap.length + width, 0) - excess;
-  widths[0] = Math.min(first, Math.max(nameWidthMin, columns - needed));
-  const line = (row: readonly string[]): string =>
-    row.map((cell, i) => inColumn(cell, widths[i] ?? 0, isNumber(titles[i]))).join(gap);
+  const widths = columnWidths(titles, shown, columns);
+  const textOf = (cells: readonly string[]): string =>
+    cells.map((cell, i) => inColumn(cell, widths[i] ?? 0, isNumber(titles[i]))).join(gap);
+  const lines: Line[] = [{ text: textOf(titles), colour: 'bold' }];
+  for (const { cells, isWrong } of shown) {
+    const text = textOf(cells);
+    lines.push(isWrong ? { text, colour: 'red' } : { text });
+  }
   const omittedCount = rows.length - shown.length;
-  return [
-    { text: line(titles), colour: 'bold' },
-    ...shown.map((row): Line => ({ text: line(row.cells), ...(row.isWrong && { colour: 'red' }) })),
-    ...(omittedCount === 0 || maxLines < 1
-      ? []
-      : [{ text: `… ${omittedCount} more`, colour: 'dim' } as const]),
-  ];
+  if (omittedCount === 0 || maxLines < 1) return lines;
+  return [...lines, { text: `… ${omittedCount} more`, colour: 'dim' }];
+}
+
+/** Returns the width of each column, which is that of its widest cell. Only the first column, the names, shrinks to fit the screen. */
+function columnWidths(
+  titles: readonly string[],
+  rows: readonly Row[],
+  screenWidth: number,
+): readonly number[] {
+  const allCells = [titles, ...rows.map((row) => row.cells)];
+  const [nameWidth = 0, ...otherWidths] = titles.map((_, i) =>
+    allCells.reduce((widest, cells) => Math.max(widest, widthOf(cells[i] ?? '')), 0),
+  );
+  const othersTotal = otherWidths.reduce((sum, width) => sum + gap.length + width, 0);
+  const lastColumnExcess = Math.max(0, (otherWidths.at(-1) ?? 0) - lastWidthMax);
+  const freeWidth = screenWidth - (othersTotal - lastColumnExcess);
+  return [Math.min(nameWidth, Math.max(nameWidthMin, freeWidth)), ...otherWidths];
 }
 
 const isNumber = (title = ''): boolean => ['CPU', 'MEMORY', 'DISK', 'TASKS'].includes(title);

@@ -1,3 +1,8 @@
+// Turns the swarm's state into the rows of the tables of `natswarm top`.
+//
+// The state is the dashboard's. A node or service is identified by its number, which is its index in `nodes` or `services`, and an unused
+// number holds null. The state's `cells`, unlike a row's `cells`, describes all tasks as parallel arrays: task `i` has the state
+// `cells.state[i]`, runs on `nodes[cells.node[i]]`, and belongs to `services[cells.service[i]]`. An unused index has the service -1.
 import type { State } from '../../dashboard/model/state.ts';
 import {
   countRunning,
@@ -31,20 +36,10 @@ const unknownUsage = [unknown, unknown] as const;
 
 export const nodeTitles = ['NODE', 'STATE', 'CPU', 'MEMORY', 'DISK', 'TASKS'] as const;
 
-/**
- * Returns a row for each node, with its load and its running and desired tasks. The state's `cells`, unlike a row's `cells`, describes
- * all tasks as parallel arrays. Task `i` has the state `cells.state[i]`, runs on `nodes[cells.node[i]]`, and belongs to
- * `services[cells.service[i]]`. An unused index has the service -1.
- */
-export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
-  const tasks = nodes.map((): Tasks => ({ running: 0, wanted: 0 }));
-  cells.node.forEach((node, cell) => {
-    const counts = tasks[node];
-    const state = cells.state[cell] ?? cellState.waits;
-    if (counts === undefined || (cells.service[cell] ?? -1) < 0 || state === cellState.lost) return;
-    counts.wanted += 1;
-    if (doesRun(state)) counts.running += 1;
-  });
+/** Returns a row for each node, with its load and its running and desired tasks. */
+export function nodeRows(state: State): readonly Row[] {
+  const { nodes, load, swarm } = state;
+  const tasks = countTasksByNode(state);
   return nodes.flatMap((node, number) => {
     if (node === null) return [];
     // the last report of a lost node is outdated
@@ -67,13 +62,29 @@ export function nodeRows({ nodes, cells, load, swarm }: State): readonly Row[] {
   });
 }
 
+/** Counts the running and desired tasks by node number. Lost tasks are not counted. */
+function countTasksByNode({ nodes, cells }: State): readonly Tasks[] {
+  const tasks = nodes.map((): Tasks => ({ running: 0, wanted: 0 }));
+  cells.node.forEach((node, cell) => {
+    const counts = tasks[node];
+    const state = cells.state[cell] ?? cellState.waits;
+    const isUnused = (cells.service[cell] ?? -1) < 0;
+    if (counts === undefined || isUnused || state === cellState.lost) return;
+    counts.wanted += 1;
+    if (doesRun(state)) counts.running += 1;
+  });
+  return tasks;
+}
+
 function stateOf({ state, availability, manager, stopping }: PageNode, isLeader: boolean): string {
-  const role = isLeader
-    ? 'leader'
-    : manager === 'unreachable'
-      ? 'unreachable'
-      : manager && 'manager';
+  const role = isLeader ? 'leader' : roleOf(manager);
   return [state, availability, stopping && `${stopping} stopping`, role].filter(Boolean).join(', ');
+}
+
+/** Returns the word for a manager that is not the leader, or undefined for a worker. */
+function roleOf(manager: PageNode['manager']): string | undefined {
+  if (!manager) return undefined;
+  return manager === 'unreachable' ? 'unreachable' : 'manager';
 }
 
 export const serviceTitles = [
@@ -87,16 +98,11 @@ export const serviceTitles = [
 ] as const;
 
 /** Returns a row for each service, with its running and desired tasks and their used and reserved resources. */
-export function serviceRows({ services, cells }: State, usage?: UsageOverview): readonly Row[] {
+export function serviceRows(state: State, usage?: UsageOverview): readonly Row[] {
+  const { services, cells } = state;
   const sums = new Map(usage?.services.map((sum) => [sum.name, sum]));
   const running = countRunning(cells);
-  // Counts each service's running and starting tasks, which are those that hold a reservation.
-  const placed = services.map(() => 0);
-  cells.service.forEach((service, cell) => {
-    const state = cells.state[cell] ?? cellState.waits;
-    if (service >= 0 && (doesRun(state) || state === cellState.starts))
-      placed[service] = (placed[service] ?? 0) + 1;
-  });
+  const placed = countPlacedTasks(state);
   return services.flatMap((service, number) => {
     if (service === null) return [];
     const runningCount = running[number] ?? 0;
@@ -116,6 +122,17 @@ export function serviceRows({ services, cells }: State, usage?: UsageOverview): 
       amounts: { ...sum.used, tasks: runningCount },
     };
   });
+}
+
+/** Counts the running and starting tasks, which are those that hold a reservation, by service number. */
+function countPlacedTasks({ services, cells }: State): readonly number[] {
+  const placed = services.map(() => 0);
+  cells.service.forEach((service, cell) => {
+    const state = cells.state[cell] ?? cellState.waits;
+    if (service >= 0 && (doesRun(state) || state === cellState.starts))
+      placed[service] = (placed[service] ?? 0) + 1;
+  });
+  return placed;
 }
 
 export const taskTitles = ['TASK', 'NODE', 'CPU', 'MEMORY'] as const;
