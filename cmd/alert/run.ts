@@ -2,10 +2,14 @@ import { operationsAt } from '../../client/client.ts';
 import { waitFor } from '../../client/wait.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { durationIn } from '../../domain/common/duration.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { TargetType } from '../../domain/model/alerting.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { columns, section } from '../../lib/columns.ts';
+
+/** A target is a destination for alerts, such as a webhook. */
+type Target = ResponseOf<'alert.list'>['Targets'][number];
 
 export interface AlertOptions {
   readonly host?: string;
@@ -57,24 +61,34 @@ export async function list({ host, format }: AlertOptions): Promise<string> {
   const found = await operationsAt(host)('alert.list', {});
   if (format === 'json') return JSON.stringify(found);
   const { Targets, Alerts, SilencedUntil } = found;
-  const rows = Targets.map(({ ID, Type, Secret, LastSentAt, Error: error }) => {
-    const status = error ? `failing: ${error}` : LastSentAt ? 'ok' : 'not tested';
-    // A heartbeat target receives a message every minute as long as it works.
-    const last = LastSentAt && (Type === 'heartbeat' && !error ? 'each minute' : ago(LastSentAt));
-    return [ID, Type, Secret, last ?? 'never', status];
-  });
-  return [
-    ...columns([['NAME', 'TYPE', 'SECRET', 'LAST MESSAGE', 'STATUS'], ...rows]),
-    ...section(
-      'Warnings:',
-      Targets.flatMap(({ ID, Warnings = [] }) => Warnings.map((one) => `${ID}: ${one}`)),
-    ),
-    ...section(
-      'Open alerts:',
-      columns(Alerts.map(({ Title, Since, Next }) => [Title, ago(Since), Next])),
-    ),
-    ...(SilencedUntil ? ['', `Silenced until ${SilencedUntil}.`] : []),
-  ]
-    .map(printableLine)
-    .join('\n');
+  const titles = ['NAME', 'TYPE', 'SECRET', 'LAST MESSAGE', 'STATUS'];
+  const rows = Targets.map((target) => [
+    target.ID,
+    target.Type,
+    target.Secret,
+    lastMessageOf(target),
+    statusOf(target),
+  ]);
+  const warnings = Targets.flatMap(({ ID, Warnings = [] }) =>
+    Warnings.map((one) => `${ID}: ${one}`),
+  );
+  const openAlerts = columns(Alerts.map(({ Title, Since, Next }) => [Title, ago(Since), Next]));
+  const lines = [
+    ...columns([titles, ...rows]),
+    ...section('Warnings:', warnings),
+    ...section('Open alerts:', openAlerts),
+  ];
+  if (SilencedUntil) lines.push('', `Silenced until ${SilencedUntil}.`);
+  return lines.map(printableLine).join('\n');
+}
+
+function lastMessageOf({ Type, LastSentAt, Error: error }: Target): string {
+  if (LastSentAt === undefined) return 'never';
+  // A heartbeat target receives a message every minute as long as it works.
+  return Type === 'heartbeat' && !error ? 'each minute' : ago(LastSentAt);
+}
+
+function statusOf({ LastSentAt, Error: error }: Target): string {
+  if (error) return `failing: ${error}`;
+  return LastSentAt ? 'ok' : 'not tested';
 }

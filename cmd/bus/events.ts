@@ -77,9 +77,8 @@ function parsePosition(text: string): number | string {
 }
 
 async function showEvents(dir: string | undefined, flags: Flags): Promise<undefined> {
-  const { since, after, follow: isFollowing, host, context } = flags;
-  const begin = since !== undefined ? { since } : after !== undefined ? { after } : {};
-  const options = { ...begin, isFollowing };
+  const { follow: isFollowing, host, context } = flags;
+  const options = { ...startOf(flags), isFollowing };
   if (isFollowing) exitWithClosedPipe();
   if (dir === undefined) {
     const { daemonEvents } = await import('./daemon-events.ts');
@@ -97,6 +96,12 @@ async function showEvents(dir: string | undefined, flags: Flags): Promise<undefi
   });
   if (isFollowing) throw new Error('the connection was closed');
   return undefined;
+}
+
+/** Returns where the stream starts. `--since` takes precedence over `--after`. */
+function startOf({ since, after }: Flags): Pick<Flags, 'since' | 'after'> {
+  if (since !== undefined) return { since };
+  return after === undefined ? {} : { after };
 }
 
 async function print(

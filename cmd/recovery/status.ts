@@ -27,6 +27,7 @@ function headline({ Enabled, Drill, Settings }: RecoveryStatus): string {
   return `Backups: ${Settings.Schedule} (UTC), with secret ${Settings.Secret}. Tests: ${Settings.VerifySchedule}.`;
 }
 
+/** Renders the report of `natswarm recovery status`: the schedules, a table of the backups, their problems, and the data without one. */
 export function statusText(status: RecoveryStatus, now: number): string {
   const { Backups, NotCovered, Warnings } = status;
   const rows = Backups.map((one) => [
@@ -36,27 +37,26 @@ export function statusText(status: RecoveryStatus, now: number): string {
     one.LastBackupAt ? ago(one.LastBackupAt, now) : 'never',
     testText(one, now),
   ]);
-  const problems = Backups.flatMap((one) => [
-    ...(one.Error ? [`${nameOf(one)}: ${one.Error}`] : []),
-    ...(one.LastTest?.Error ? [`${nameOf(one)}, test: ${one.LastTest.Error}`] : []),
+  const titles = ['BACKUP', 'METHOD', 'STATUS', 'LAST BACKUP', 'LAST TEST'];
+  const table = rows.length > 0 ? ['', ...columns([titles, ...rows])] : [];
+  const uncoveredRows = NotCovered.map(({ Name, Reason, Remedy }) => [
+    Name,
+    Remedy ? `${Reason}: ${Remedy}` : Reason,
   ]);
-  return [
+  const lines = [
     headline(status),
-    ...(rows.length > 0
-      ? ['', ...columns([['BACKUP', 'METHOD', 'STATUS', 'LAST BACKUP', 'LAST TEST'], ...rows])]
-      : []),
-    ...section('Problems:', problems),
-    ...section(
-      'Not covered:',
-      columns(
-        NotCovered.map(({ Name, Reason, Remedy }) => [
-          Name,
-          Remedy ? `${Reason}: ${Remedy}` : Reason,
-        ]),
-      ),
-    ),
+    ...table,
+    ...section('Problems:', Backups.flatMap(problemsOf)),
+    ...section('Not covered:', columns(uncoveredRows)),
     ...section('Warnings:', Warnings),
-  ]
-    .map(printableLine)
-    .join('\n');
+  ];
+  return lines.map(printableLine).join('\n');
+}
+
+/** Returns the errors of a backup and of its last test. */
+function problemsOf(backup: BackupStatus): readonly string[] {
+  const problems: string[] = [];
+  if (backup.Error) problems.push(`${nameOf(backup)}: ${backup.Error}`);
+  if (backup.LastTest?.Error) problems.push(`${nameOf(backup)}, test: ${backup.LastTest.Error}`);
+  return problems;
 }

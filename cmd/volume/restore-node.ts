@@ -20,7 +20,10 @@ import type { VolumeOptions } from './options.ts';
 
 /**
  * Runs `natswarm volume restore --from NODE`: restores a lost node's volumes from their backups. The volumes of one service go to the
- * same node. A second run continues where the first stopped.
+ * same node. A second run continues where the first stopped. The steps are:
+ * 1. Find the volumes whose home is the node. Refuse without `--overwrite` if the node is up and still has data.
+ * 2. Restore the images, if recovery has backed them up.
+ * 3. Restore the volumes group by group. A failure does not stop the others, and all failures are thrown together at the end.
  */
 export async function restoreNode(
   client: Client,
@@ -31,15 +34,17 @@ export async function restoreNode(
   // volume's tasks have continued on another node.
   const isHomeOnNode = ({ NodeID, Hostname, State }: LocalVolumeCopy): boolean =>
     [NodeID, Hostname].includes(from) && ['live', 'missing', 'abandoned'].includes(State);
-  const all = await client.call('volume.list', {});
-  const volumes = new Map(
-    all.filter((one) => !one.Orphaned && one.Copies.some(isHomeOnNode)).map((one) => [one.ID, one]),
+  const allVolumes = await client.call('volume.list', {});
+  const volumesOfNode = allVolumes.filter(
+    ({ Orphaned, Copies }) => !Orphaned && Copies.some(isHomeOnNode),
   );
+  const volumes = new Map(volumesOfNode.map((volume) => [volume.ID, volume]));
   const copies = [...volumes.values()].flatMap(({ Copies }) => Copies.filter(isHomeOnNode));
   // Rejects if there is no such node.
   if (volumes.size === 0) await client.get(`/nodes/${encodeURIComponent(from)}`);
-  // If the node is up and has its data, this shows what a restore would replace, and refuses without `--overwrite`.
-  if (copies.some(({ Available, State }) => Available && State === 'live') && !options.overwrite) {
+  const isUpWithData = copies.some(({ Available, State }) => Available && State === 'live');
+  if (isUpWithData && !options.overwrite) {
+    // Shows what a restore would replace, and with which snapshot.
     for (const { ID, Copies } of volumes.values()) {
       for (const { Size, State } of Copies.filter(isHomeOnNode))
         progress(
@@ -82,38 +87,35 @@ async function restoreGroup(
   { secret, overwrite }: VolumeOptions,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
-  const fail = ({ ID }: LocalVolume, error: unknown): never[] => {
+  const noteFailure = ({ ID }: LocalVolume, error: unknown): void => {
     failures.push(`${volumeDisplayName(ID)} was not restored: ${errorText(error)}`);
-    return [];
   };
-  const lists = await Promise.all(
+  const snapshotsByVolume = await Promise.all(
     group.map((volume) =>
-      snapshotsOf(client, volume, secret).catch((error: unknown) => fail(volume, error)),
+      snapshotsOf(client, volume, secret).catch((error: unknown) => {
+        noteFailure(volume, error);
+        return [];
+      }),
     ),
   );
   let targets = candidates;
   // Volumes that are backed up together get snapshots of the same run, so that their data is consistent.
-  for (const [i, snapshot] of latestTogether(lists).entries()) {
+  for (const [i, snapshot] of latestTogether(snapshotsByVolume).entries()) {
     const volume = group[i] as LocalVolume;
     if (snapshot === undefined) continue;
     try {
       const request = { id: volume.ID, snapshot: snapshot.ID, secret, overwrite };
-      const [home] = liveCopies(
-        await followTransfer(
-          client,
-          volumeDisplayName(volume.ID),
-          await beginRestore(client, volume, request, targets),
-        ),
-      );
+      const name = volumeDisplayName(volume.ID);
+      const transferId = await beginRestore(client, volume, request, targets);
+      const [home] = liveCopies(await followTransfer(client, name, transferId));
       // The rest of the group must follow to the same node.
       targets = [home?.NodeID ?? ''];
       const time = snapshot.Time.slice(0, 19).replace('T', ' ');
-      process.stdout.write(
-        `Restored ${volumeDisplayName(volume.ID)} on ${home?.Hostname}, as of ${time} UTC.\n`,
-      );
+      process.stdout.write(`Restored ${name} on ${home?.Hostname}, as of ${time} UTC.\n`);
     } catch (error) {
+      // The swarm may have refused to overwrite data. The snapshot's size and age help the user to decide on `--overwrite`.
       if (!overwrite) progress(snapshotText(volume.ID, snapshot));
-      fail(volume, error);
+      noteFailure(volume, error);
     }
   }
   return failures;
@@ -157,12 +159,13 @@ async function beginRestore(
   client: Client,
   volume: LocalVolume,
   request: { readonly id: string },
-  [node, ...others]: readonly string[],
+  [node, ...fallbackNodes]: readonly string[],
 ): Promise<string> {
   if (volume.Transfer?.Kind === 'restore') return volume.Transfer.ID;
   if (node === undefined) throw new Error('no other node is active');
   return changeVolume(client, 'volume.restore', { ...request, node }).catch((error: unknown) => {
-    if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
-    return beginRestore(client, volume, request, others);
+    const isRefusal = error instanceof HttpError && error.status < 500;
+    if (!isRefusal || fallbackNodes.length === 0) throw error;
+    return beginRestore(client, volume, request, fallbackNodes);
   });
 }

@@ -4,7 +4,10 @@ import { Client } from '../../client/client.ts';
 import { duration } from '../../dashboard/model/words.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { isLeaderless } from '../../domain/common/fault-reasons.ts';
-import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
+import type {
+  LocalVolume,
+  LocalVolumeCopy,
+} from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import {
   recordNameOf,
@@ -44,7 +47,9 @@ const commands = {
   prune,
   async restore(client, name, options) {
     const { from, to: node, source, secret, snapshot, overwrite } = options;
-    if ((name === '') === (from === undefined))
+    const namesVolume = name !== '';
+    const namesNode = from !== undefined;
+    if (namesVolume === namesNode)
       throw new Error('name either a volume, or a lost node with --from NODE');
     if (from !== undefined) return restoreNode(client, from, options);
     try {
@@ -76,14 +81,9 @@ const commands = {
   async release(client, name, { node, force }) {
     // Rejects an unknown volume before the prompt.
     await client.call('volume.get', { id: name });
-    if (
-      !force &&
-      !(await isConfirmed(
-        `The services of ${name} will start without its data, unless that is on a network file system.`,
-        `start the services of ${name} without its data`,
-      ))
-    )
-      return 'Nothing was changed.';
+    const consequence = `The services of ${name} will start without its data, unless that is on a network file system.`;
+    const action = `start the services of ${name} without its data`;
+    if (!force && !(await isConfirmed(consequence, action))) return 'Nothing was changed.';
     await changeVolume(client, 'volume.release', { id: name, node });
     return `Released ${name}. Its services start on an empty volume, unless its files are on a network file system.`;
   },
@@ -122,35 +122,31 @@ async function list(client: Client, prefix: string, { format }: VolumeOptions): 
     [ID, volumeDisplayName(ID)].some((name) => name.startsWith(prefix)),
   );
   if (format === 'json') return JSON.stringify(volumes);
-  const rows = volumes.map((volume) => {
-    const { ID, Copies, Transfer, LastBackupAt } = volume;
-    return [
-      volumeDisplayName(ID),
-      hostsOf(volume) + (Transfer ? ` → ${Transfer.To}` : ''),
-      liveCopies(volume).map(sizeOfCopy).join(', '),
-      [...new Set(Copies.flatMap(({ Users }) => Users))].join(', '),
-      LastBackupAt ? `${duration(Date.now() - Date.parse(LastBackupAt))} ago` : 'never',
-      Copies.filter(isLeftover)
-        .map(
-          ({ Hostname, State, Volume }) => `${Hostname} (${State}${Volume ? `: ${Volume}` : ''})`,
-        )
-        .join(', '),
-    ];
-  });
-  const warnings = new Set(
-    volumes
-      .flatMap(({ ID, Warnings, BackupError }) => [
-        ...Warnings,
-        ...(BackupError
-          ? [`the backup of volume ${volumeDisplayName(ID)} has failed: ${BackupError}`]
-          : []),
-      ])
-      .map((text) => `Warning: ${text}`),
-  );
-  return [
-    ...columns([['NAME', 'NODE', 'SIZE', 'USED BY', 'LAST BACKUP', 'LEFTOVER COPIES'], ...rows]),
-    ...warnings,
-  ].join('\n');
+  const titles = ['NAME', 'NODE', 'SIZE', 'USED BY', 'LAST BACKUP', 'LEFTOVER COPIES'];
+  const table = columns([titles, ...volumes.map(rowOf)]);
+  const warnings = new Set(volumes.flatMap(warningsOf).map((text) => `Warning: ${text}`));
+  return [...table, ...warnings].join('\n');
+}
+
+/** Returns a volume's row in `natswarm volume ls`. */
+function rowOf(volume: LocalVolume): readonly string[] {
+  const { ID, Copies, Transfer, LastBackupAt } = volume;
+  const nodes = hostsOf(volume) + (Transfer ? ` → ${Transfer.To}` : '');
+  const sizes = liveCopies(volume).map(sizeOfCopy).join(', ');
+  const users = [...new Set(Copies.flatMap(({ Users }) => Users))].join(', ');
+  const lastBackup = LastBackupAt
+    ? `${duration(Date.now() - Date.parse(LastBackupAt))} ago`
+    : 'never';
+  const leftovers = Copies.filter(isLeftover).map(leftoverText).join(', ');
+  return [volumeDisplayName(ID), nodes, sizes, users, lastBackup, leftovers];
+}
+
+const leftoverText = ({ Hostname, State, Volume }: LocalVolumeCopy): string =>
+  Volume ? `${Hostname} (${State}: ${Volume})` : `${Hostname} (${State})`;
+
+function warningsOf({ ID, Warnings, BackupError }: LocalVolume): readonly string[] {
+  if (!BackupError) return Warnings;
+  return [...Warnings, `the backup of volume ${volumeDisplayName(ID)} has failed: ${BackupError}`];
 }
 
 async function exportVolume(
