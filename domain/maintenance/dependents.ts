@@ -1,6 +1,7 @@
 import { isGlobal, isJob } from '../model/mode.ts';
 import type { Node, Service, Task } from '../model/objects.ts';
 import { templateFrom } from '../model/template.ts';
+import type { VolumeHome } from '../model/volume-home.ts';
 import { isOnNetwork, reasonFor } from '../volumes/recovery/uncovered.ts';
 import { hasAffinity } from '../orchestration/scheduler/affinity.ts';
 import { nodeMatches, parseConstraints } from '../spec/constraint.ts';
@@ -73,66 +74,82 @@ export const pinnedPathsOn = (view: View, nodeId: string): readonly string[] =>
     .flatMap((service) => pinnedPathsOfService(view, service))
     .flatMap((pin) => (pin.nodeId === nodeId ? pin.path : []));
 
+/** Data that would be left behind on a node. */
+interface Unmovable {
+  /** A path or a volume's name. */
+  readonly name: string;
+  readonly reason: string;
+}
+
 /**
- * Returns the data on a node that no volume move takes along, by its path or volume name. There are four groups:
- * - `mounts`: services' mounts of this node's data that a move does not cover;
- * - `copies`: leftover copies of tracked volumes;
- * - `unnamed`: anonymous volumes that cannot be moved yet;
- * - `others`: local volumes that the swarm does not track.
+ * Returns the data on a node that no volume move takes along.
  * @param present the node's named volumes, and whether each is on shared storage
  */
 export function unmovableData(
   view: View,
   nodeId: string,
   present: ReadonlyMap<string, boolean>,
-): readonly { readonly name: string; readonly reason: string }[] {
-  const node = view.node(nodeId) as Node;
-  // A service without tasks may have run wherever its constraints allow.
-  const services = [...view.list('service')].filter((service) => {
-    if (pinnedPathsOfService(view, service).some((pin) => pin.nodeId === nodeId)) return true;
-    const tasks = [...view.tasksOfService(service.id)];
-    return tasks.length > 0
-      ? tasks.some((task) => task.nodeId === nodeId)
-      : isAllowedOn(service, node);
-  });
-  const mounts = services.flatMap((service) =>
+): readonly Unmovable[] {
+  const mounts = uncoveredMounts(view, nodeId);
+  const copies = leftoverCopies(view, nodeId);
+  const accountedFor = new Set([...mounts.map(({ name }) => name), ...trackedNames(view, nodeId)]);
+  const untracked = [...present]
+    .filter(([name, isShared]) => !isShared && !accountedFor.has(name))
+    .map(([name]) => ({ name, reason: 'a volume that the swarm does not track' }));
+  return [...mounts, ...copies, ...unnamedVolumes(view, nodeId), ...untracked];
+}
+
+/** Returns the services' mounts of this node's data that a move does not cover. */
+function uncoveredMounts(view: View, nodeId: string): readonly Unmovable[] {
+  const services = [...view.list('service')].filter((one) => mayHaveDataOn(view, one, nodeId));
+  return services.flatMap((service) =>
     mountsOf(service).flatMap((mount) => {
       const reason = reasonFor(view, service, mount);
       const isElsewhere = mount.Type === 'cluster' || isOnNetwork(view, mount);
-      return reason && !isElsewhere
-        ? { name: mount.Source || mount.Target || '', reason: `${reason} (${service.spec.Name})` }
-        : [];
+      if (!reason || isElsewhere) return [];
+      const name = mount.Source || mount.Target || '';
+      return { name, reason: `${reason} (${service.spec.Name})` };
     }),
   );
-  // A move takes only a volume's home (the copy that tasks use). That leaves other copies, the anonymous volumes of removed services,
-  // and directories that nothing mounts. A `moved` copy is harmless, because its data is on another node already.
-  const copies = [...view.list('home')].flatMap((home) =>
-    home.copies
-      .filter((copy) => copy.nodeId === nodeId && holdsData(copy) && copy.state !== 'moved')
-      .filter(
-        (copy) =>
-          !isHome(copy) ||
-          isOrphanedVolume(view, home) ||
-          (isDirectory(home.id) && slotsMounting(view, home.id).length === 0),
-      )
-      .map(() => ({
-        name: volumeDisplayName(home.id),
-        reason: 'a leftover copy, whose data no other node has',
-      })),
+}
+
+function mayHaveDataOn(view: View, service: Service, nodeId: string): boolean {
+  if (pinnedPathsOfService(view, service).some((pin) => pin.nodeId === nodeId)) return true;
+  const tasks = [...view.tasksOfService(service.id)];
+  if (tasks.length > 0) return tasks.some((task) => task.nodeId === nodeId);
+  // A service without tasks may have run wherever its constraints allow.
+  return isAllowedOn(service, view.node(nodeId) as Node);
+}
+
+/** Returns the node's copies of tracked volumes that no service uses. A move takes only the copy that tasks use, the volume's "home". */
+function leftoverCopies(view: View, nodeId: string): readonly Unmovable[] {
+  return [...view.list('home')].flatMap((home) =>
+    home.copies.flatMap((copy) => {
+      // A `moved` copy is harmless, because its data is on another node already.
+      if (copy.nodeId !== nodeId || !holdsData(copy) || copy.state === 'moved') return [];
+      if (isHome(copy) && !isUnused(view, home)) return [];
+      const name = volumeDisplayName(home.id);
+      return { name, reason: 'a leftover copy, whose data no other node has' };
+    }),
   );
-  const known = new Set([
-    ...mounts.map(({ name }) => name),
-    ...[...view.list('home')].flatMap((home) =>
-      home.copies.flatMap((copy) => (copy.nodeId === nodeId ? volumeOfCopy(home, copy) : [])),
-    ),
-  ]);
-  const others = [...present].flatMap(([name, isShared]) =>
-    isShared || known.has(name) ? [] : { name, reason: 'a volume that the swarm does not track' },
+}
+
+/** Reports whether this is the anonymous volume of a removed service, or a directory that nothing mounts. */
+function isUnused(view: View, home: VolumeHome): boolean {
+  if (isOrphanedVolume(view, home)) return true;
+  return isDirectory(home.id) && slotsMounting(view, home.id).length === 0;
+}
+
+/** Returns the names of the node's Docker volumes that are copies of tracked volumes. */
+const trackedNames = (view: View, nodeId: string): readonly string[] =>
+  [...view.list('home')].flatMap((home) =>
+    home.copies.filter((copy) => copy.nodeId === nodeId).map((copy) => volumeOfCopy(home, copy)),
   );
-  // An anonymous volume may get its name only when its present container ends, and cannot be moved before.
-  const unnamed = volumesOn(view, nodeId).flatMap((name) => {
+
+/** Returns the anonymous volumes that cannot be moved yet, because they get their names only when their present containers exit. */
+function unnamedVolumes(view: View, nodeId: string): readonly Unmovable[] {
+  return volumesOn(view, nodeId).flatMap((name) => {
     const problem = unnamedProblem(view, name, nodeId);
     return problem ? { name, reason: `this one needs no copy or --abandon, but ${problem}` } : [];
   });
-  return [...mounts, ...copies, ...unnamed, ...others];
 }

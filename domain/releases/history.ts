@@ -95,21 +95,27 @@ export const authorOf = ({ author, sender }: Release): string => author ?? sende
 /** Returns the deletions of the oldest releases beyond the limits. A release that a rollback may need is never deleted. */
 export function trimHistory(view: View, stack: string): readonly Change[] {
   const history = historyOf(view, stack);
-  const needed = [
+  const neededNumbers = [
     history.findLast(isGood)?.number,
     history.findLast(ranWell)?.number,
     history.at(-1)?.returnsTo,
     fetchingOf(view, stack)?.restores,
   ];
   const excess = Math.max(0, history.length - historyRetention.releases);
-  const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
+  const deletable = history.filter(({ number }) => !neededNumbers.includes(number));
+  const expiredApplied = deletable.slice(0, excess);
+
+  // An unapplied release is deleted if it is older than the retained history, or is not among the newest unapplied ones.
   const unapplied = releasesOf(view, stack).filter(({ isUnapplied }) => isUnapplied);
-  const oldest = history[excess]?.number ?? 0;
-  return [
-    ...unapplied.filter(
-      ({ number }, i) => number < oldest || i < unapplied.length - unappliedRetained,
-    ),
-    ...history.filter(({ number }) => !needed.includes(number)).slice(0, excess),
-    ...repeats.slice(0, -repeatsRetained),
-  ].map(({ id }) => ({ op: 'delete', kind: 'release', id }));
+  const oldestRetainedNumber = history[excess]?.number ?? 0;
+  const unappliedExcess = unapplied.length - unappliedRetained;
+  const expiredUnapplied = unapplied.filter(
+    ({ number }, position) => number < oldestRetainedNumber || position < unappliedExcess,
+  );
+
+  const repeats = releasesOf(view, stack).filter(({ isRepeat }) => isRepeat);
+  const expiredRepeats = repeats.slice(0, -repeatsRetained);
+
+  const expired = [...expiredUnapplied, ...expiredApplied, ...expiredRepeats];
+  return expired.map(({ id }) => ({ op: 'delete', kind: 'release', id }));
 }

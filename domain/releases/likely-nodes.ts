@@ -41,6 +41,7 @@ export function servicesToFetch(
   { services }: StackContent,
   now: number,
 ): readonly ServiceNodes[] {
+  // The names of the services after which running services start. A name may lack its stack's prefix.
   const awaited = services
     .filter(({ id }) => runningTasksOf(view, id).length > 0)
     .flatMap(({ spec }) => startsAfter(spec.Labels))
@@ -111,54 +112,70 @@ function nodesThatCouldRun(view: View, task: Task, now: number): ReadonlySet<str
 
 /**
  * Simulates the placement of the service's new tasks, and returns the nodes that should fetch the image. These are the nodes that run the
- * service now (`present`), that have run the same image before (`earlier`), and that the scheduler would choose (`picked`).
+ * service now, those that have run the same image before, and those that the scheduler would pick.
  * Modifies `hosts`: the old tasks' load is replaced by the new tasks' load, so that the next service's simulation sees it.
  */
 function likelyNodes(view: View, hosts: NodeSet, service: Service, now: number): ServiceNodes {
-  const tasks = [...view.tasksOfService(service.id)];
+  const oldTasks = [...view.tasksOfService(service.id)];
   const running = runningTasksOf(view, service.id);
-  for (const old of tasks) {
-    const host = loadedNodeOf(hosts, old);
-    if (host !== undefined) hosts.remove(host, loadOf(old));
-  }
-  const task = placeholderTask(service, running[0]?.slot ?? 1, now);
-  const load = { ...loadOf(task), active: true };
-  const ranking = rankingFor(view, task, filtersOf(task, view), now, unknownUse);
-  const hostsOf = (some: readonly Task[]): LoadedNode[] =>
-    some.flatMap(({ nodeId }) => hosts.host(nodeId) ?? []).filter(ranking.accepts);
-  const resultOf = (all: readonly LoadedNode[], needed = all): ServiceNodes => ({
-    serviceId: service.id,
-    nodeIds: [...new Set(all)].map(({ node }) => node.id),
-    needed: new Set(needed).size,
-  });
+  removeLoad(hosts, oldTasks);
+  const newTask = placeholderTask(service, running[0]?.slot ?? 1, now);
+  const load = { ...loadOf(newTask), active: true };
+  const ranking = rankingFor(view, newTask, filtersOf(newTask, view), now, unknownUse);
+  const eligibleHostsOf = (tasks: readonly Task[]): LoadedNode[] =>
+    tasks.flatMap(({ nodeId }) => hosts.host(nodeId) ?? []).filter(ranking.accepts);
 
-  const present = isGlobal(service) ? [...hosts.hosts()].filter(ranking.accepts) : hostsOf(running);
+  // Nothing is picked if the nodes are already known: all eligible ones for a global service, or the present ones of tasks with affinity.
+  const presentHosts = isGlobal(service)
+    ? [...hosts.hosts()].filter(ranking.accepts)
+    : eligibleHostsOf(running);
   const replicas = service.spec.Mode.Replicated?.Replicas ?? 1;
-  // The nodes are already known: all eligible ones for a global service, or the present ones if volumes or an owner tie the tasks to them.
-  if (isGlobal(service) || (hasAffinity(view, task) && present.length >= replicas)) {
-    for (const host of present) hosts.add(host, load);
-    return resultOf(present);
+  if (isGlobal(service) || (hasAffinity(view, newTask) && presentHosts.length >= replicas)) {
+    for (const host of presentHosts) hosts.add(host, load);
+    return serviceNodesOf(service, presentHosts, presentHosts);
   }
+
   // While the registry is down, a rollback depends on the nodes that have run the image before.
-  const earlier = hostsOf(
-    tasks.filter((one) => one.runningAt !== undefined && imageOf(one.spec) === imageOf(task.spec)),
-  );
-  const placesMax = Math.min(replicas, tasks.length + view.count('node')) + sparePlaces;
-  const picked: LoadedNode[] = [];
-  for (const host of pickHosts(hosts, ranking, task.spec.Placement?.Preferences)) {
+  const hasRunImage = ({ runningAt, spec }: Task): boolean =>
+    runningAt !== undefined && imageOf(spec) === imageOf(newTask.spec);
+  const earlierHosts = eligibleHostsOf(oldTasks.filter(hasRunImage));
+
+  // Pick a node for each replica, and a few spare ones.
+  const placesMax = Math.min(replicas, oldTasks.length + view.count('node')) + sparePlaces;
+  const pickedHosts: LoadedNode[] = [];
+  for (const host of pickHosts(hosts, ranking, newTask.spec.Placement?.Preferences)) {
     hosts.add(host, load);
-    if (picked.push(host) === placesMax) break;
+    pickedHosts.push(host);
+    if (pickedHosts.length === placesMax) break;
   }
   // The spare places only fetch the image, so they add no load.
-  for (const host of picked.slice(replicas)) hosts.remove(host, load);
+  for (const host of pickedHosts.slice(replicas)) hosts.remove(host, load);
+
   // In these cases the scheduler may pass over nodes that have the image, so all candidates need it. Otherwise the first picks suffice.
   const needsAll =
     view.service(service.id) === undefined ||
-    hasAffinity(view, task) ||
+    hasAffinity(view, newTask) ||
     ranking.usedOn !== undefined ||
-    Boolean(task.spec.Placement?.Preferences?.length);
-  return resultOf(
-    [...present, ...earlier, ...picked],
-    needsAll ? undefined : picked.slice(0, replicas),
-  );
+    Boolean(newTask.spec.Placement?.Preferences?.length);
+  const candidates = [...presentHosts, ...earlierHosts, ...pickedHosts];
+  const neededHosts = needsAll ? candidates : pickedHosts.slice(0, replicas);
+  return serviceNodesOf(service, candidates, neededHosts);
 }
+
+function removeLoad(hosts: NodeSet, tasks: readonly Task[]): void {
+  for (const task of tasks) {
+    const host = loadedNodeOf(hosts, task);
+    if (host !== undefined) hosts.remove(host, loadOf(task));
+  }
+}
+
+/** Builds the result for one service. Both lists may name a node several times. */
+const serviceNodesOf = (
+  service: Service,
+  fetchingHosts: readonly LoadedNode[],
+  neededHosts: readonly LoadedNode[],
+): ServiceNodes => ({
+  serviceId: service.id,
+  nodeIds: [...new Set(fetchingHosts)].map(({ node }) => node.id),
+  needed: new Set(neededHosts).size,
+});

@@ -17,6 +17,8 @@ import { resolveServiceName } from '../store/lookups.ts';
 import type { View } from '../store/view.ts';
 import { comparable } from './content.ts';
 
+type ReleasedService = StackContent['services'][number];
+
 interface Address {
   readonly host: string;
   readonly port: number | undefined;
@@ -72,36 +74,50 @@ export function ownRegistriesOf(
   planned: View,
   { services }: StackContent,
 ): readonly OwnRegistry[] {
-  const started = services.filter(({ id, spec }) => {
-    const present = view.service(id)?.spec;
-    const isChanged = !present || !sameData(comparable(present), comparable(spec));
-    return isChanged && !isJob({ spec }) && spec.Mode.Replicated?.Replicas !== 0;
-  });
-  return services.flatMap(({ id: serviceId, spec }) => {
-    // A new service has no old tasks to protect.
-    if (view.service(serviceId) === undefined && !isJobTemplate(spec)) return [];
-    const registry = registryIn(spec);
-    const address = addressOf(registry);
-    const usesItAlready = runningTasksOf(view, serviceId).some(
-      (task) => registryHostOf(task.spec.ContainerSpec.Image) === registry,
-    );
-    const awaitedIds = (usesItAlready ? [] : startsAfter(spec.Labels)).map(
-      (name) => resolveServiceName(planned, spec.Labels, name)?.id,
-    );
-    const isRegistry = (one: StackContent['services'][number]): boolean =>
-      registryIn(one.spec) !== registry &&
-      serves(view, one.spec, address, awaitedIds.includes(one.id));
-    const found = started.find(isRegistry);
-    if (found === undefined) return [];
-    const isServedNow = [...view.list('service')].some(
-      (one) => isRegistry(one) && runningTasksOf(view, one.id).length > 0,
-    );
-    if (isServedNow) return [];
-    const route = routeTo(view, found.spec, address);
-    return {
-      serviceId,
-      registryId: found.id,
-      ...(route && !route.secret && { domain: route.host }),
-    };
-  });
+  const started = services.filter((service) => isStartedByRelease(view, service));
+  return services.flatMap((service) => ownRegistryOf(view, planned, service, started) ?? []);
+}
+
+/** Reports whether the release starts long-running tasks of this service, because the service is new or has changed. */
+function isStartedByRelease(view: View, { id, spec }: ReleasedService): boolean {
+  const present = view.service(id)?.spec;
+  const isChanged = !present || !sameData(comparable(present), comparable(spec));
+  return isChanged && !isJob({ spec }) && spec.Mode.Replicated?.Replicas !== 0;
+}
+
+/** Finds the registry of this service's image among the `started` services. Returns undefined if that registry is running already. */
+function ownRegistryOf(
+  view: View,
+  planned: View,
+  { id: serviceId, spec }: ReleasedService,
+  started: readonly ReleasedService[],
+): OwnRegistry | undefined {
+  // A new service has no old tasks to protect.
+  if (view.service(serviceId) === undefined && !isJobTemplate(spec)) return undefined;
+  const registry = registryIn(spec);
+  const address = addressOf(registry);
+
+  // A dependency is evidence of a registry only if the service is switching to that registry.
+  const usesItAlready = runningTasksOf(view, serviceId).some(
+    (task) => registryHostOf(task.spec.ContainerSpec.Image) === registry,
+  );
+  const awaitedNames = usesItAlready ? [] : startsAfter(spec.Labels);
+  const awaitedIds = awaitedNames.map((name) => resolveServiceName(planned, spec.Labels, name)?.id);
+  const isRegistry = (candidate: ReleasedService): boolean => {
+    // A registry cannot serve its own image.
+    if (registryIn(candidate.spec) === registry) return false;
+    return serves(view, candidate.spec, address, awaitedIds.includes(candidate.id));
+  };
+
+  const registryService = started.find(isRegistry);
+  if (registryService === undefined) return undefined;
+  const isServedNow = [...view.list('service')].some(
+    (one) => isRegistry(one) && runningTasksOf(view, one.id).length > 0,
+  );
+  if (isServedNow) return undefined;
+
+  // A route that does not bring its certificate in a secret needs the proxy to obtain one for its domain.
+  const route = routeTo(view, registryService.spec, address);
+  const found = { serviceId, registryId: registryService.id };
+  return route && !route.secret ? { ...found, domain: route.host } : found;
 }

@@ -25,12 +25,11 @@ import { hasOnlyWatchedTasks } from './watched.ts';
  * 5. Services that `--prune` removes are deleted only when the release keeps its changes, so that a rollback can restore them.
  * 6. All timestamps are stored in the release, so that a new leader can continue the release.
  *
- * A repeat is a deploy that changes nothing. An excused service already lacked replicas, and the release did not change it (excuses.ts).
- * A `Standing` is the state (done, waiting or failed) of one service or site. A release is "good" if a rollback may return to it.
- * `release.work` holds the settings of a running release, and `release.undone` is set when a failed release is rolled back automatically.
- * `release.likelyNodes` lists the nodes that fetch each changed image in advance. Until the release ends, its updates prefer those nodes.
- * `release.fetch` is the progress of that fetch, and `release.request` is the command to carry out after the fetch.
- * `release.attendedAt` is when the submitting client last confirmed that it still waits for the outcome.
+ * `watchRelease` applies these rules each time that the release is polled. The terms:
+ * - A repeat is a deploy that changes nothing.
+ * - An excused service already lacked replicas, and the release did not change it (excuses.ts).
+ * - A `Standing` is the state (done, waiting or failed) of one service or site.
+ * - A release is "good" if a rollback may return to it.
  */
 
 /**
@@ -52,7 +51,58 @@ export const releaseTimeMs = {
 /** The snapshot of an empty stack. */
 export const noContent: StackContent = { services: [], files: [], networks: [] };
 
-/** Returns the change that ends a release with this outcome, and clears the fields that only a running release needs. */
+/** Checks a running release, and returns the changes that end it or record its progress, by the rules at the top of this file. */
+export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
+  const { stack, deadline = 0, runningSince = now } = release;
+  const unconverged = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
+  if (unconverged.length === 0 && isProvenRepeat(view, release, now))
+    return succeed(view, release, now);
+
+  // Find the services and sites that the release still waits for. Excused services do not count (rule 4).
+  const excused = excusedToSkip(view, release, unconverged, now);
+  const isNotExcused = ({ name }: Standing): boolean => !excused.some((one) => one.name === name);
+  const blockingServices = unconverged.filter(isNotExcused);
+  const allServicesRun = blockingServices.length === 0;
+  const ranMs = allServicesRun ? now - runningSince : 0;
+  const blockingSites = awaitedSites(view, stack, ranMs, now).filter(isNotExcused);
+  const failed = inStates([...blockingServices, ...blockingSites], 'failed');
+  const stability = trackStability(release, allServicesRun, failed.length > 0, now);
+  const hasTimeLeft = now < deadline;
+
+  // Success is checked before the deadline, so that a leader that checks late does not fail a stack that works.
+  if (stability.hasRun && blockingSites.length === 0) {
+    if (excused.length === 0) return succeed(view, release, now);
+    const summary = hasTimeLeft ? 'failed' : timeoutText(release, now);
+    return failKeepingChanges(view, release, failureOf(summary, excused), now);
+  }
+
+  // A fault that waiting cannot fix has lasted long enough. If all services run, the fault must be in a site.
+  if (stability.hasFailed)
+    return fail(view, release, stability.hasRun ? 'cannot be reached' : 'failed', failed, now);
+
+  // The remaining services and sites may only be slow.
+  if (hasTimeLeft) return stability.changes;
+
+  // The time is up, and tasks are missing.
+  if (!allServicesRun) return fail(view, release, timeoutText(release, now), unconverged, now);
+
+  // The services were in time, but their sites have not responded.
+  if (ranMs >= releaseTimeMs.sites)
+    return fail(view, release, 'cannot be reached', blockingSites, now);
+
+  // Services that began to run just before the deadline still get the time to show that they stay up.
+  return stability.changes;
+}
+
+function timeoutText({ deadline = 0, meta }: Release, now: number): string {
+  const waitedMs = Math.min(now, deadline) - meta.createdAt;
+  return `did not converge within ${Math.round(waitedMs / 1_000)} s`;
+}
+
+/**
+ * Returns the change that ends a release with this outcome, and clears the fields that only a running release needs.
+ * Those include the state of its image fetch (`likelyNodes`, `fetch`, `request`). A repeat also drops its content, which is a duplicate.
+ */
 export const endRelease = (
   { id, isRepeat, likelyNodes }: Release,
   outcome: Outcome,
@@ -78,15 +128,18 @@ export const endRelease = (
  */
 export function deadlineOf(view: View, release: Release, now: number) {
   const { id, stack, drainingSince, outcome, undone, work } = release;
-  // The stored deadline, postponed by the time that the present drain has taken.
+  // The stored deadline is postponed by the time that the present drain has taken.
   const postponedDeadline = (release.deadline ?? 0) + now - (drainingSince ?? now);
-  const services = outcome === 'running' || undone !== undefined ? servicesOf(view, stack) : [];
+  // `undone` is set once the automatic rollback of a failed release has begun.
+  const awaitsServices = outcome === 'running' || undone !== undefined;
+  const services = awaitsServices ? servicesOf(view, stack) : [];
   const limitMs = undone ? releaseTimeMs.undo : (work?.timeoutMs ?? 0);
   const deadline = Math.max(postponedDeadline, lastMemberUpAt(view, services) + limitMs);
-  const drains = services.some((service) => isDraining(view, service, now));
-  if (deadline === postponedDeadline && drains === (drainingSince !== undefined))
+  const wasDraining = drainingSince !== undefined;
+  const isDrainingNow = services.some((service) => isDraining(view, service, now));
+  if (deadline === postponedDeadline && isDrainingNow === wasDraining)
     return { deadline, changes: [] };
-  const fields = { deadline, drainingSince: drains ? now : undefined };
+  const fields = { deadline, drainingSince: isDrainingNow ? now : undefined };
   return { deadline, changes: [patchOf('release', id, fields)] };
 }
 
@@ -139,7 +192,7 @@ function awaitedSites(view: View, stack: string, ranMs: number, now: number): re
 }
 
 /** Reports whether the release changes nothing, and an earlier success has already proven that the same tasks keep running. */
-function isProven(view: View, { stack, isRepeat }: Release, now: number): boolean {
+function isProvenRepeat(view: View, { stack, isRepeat }: Release, now: number): boolean {
   if (!isRepeat) return false;
   const success = releasesOf(view, stack).findLast(isGood);
   if (success?.outcome !== 'succeeded' || success.endedAt === undefined) return false;
@@ -159,52 +212,22 @@ export function stabilityText({ runningSince }: Release, now: number): string | 
 }
 
 /** Returns the excused services that the release no longer waits for. It waits until the deadline, or until an excused service fails. */
-function excusedToSkip(view: View, release: Release, open: readonly Standing[], now: number) {
-  const isLate = now >= (release.deadline ?? 0);
-  if (!isLate && inStates(open, 'failed').length === 0) return [];
-  const excused = open.filter(({ name }) => isExcused(view, release, name, now));
-  return isLate || inStates(excused, 'failed').length > 0 ? excused : [];
+function excusedToSkip(
+  view: View,
+  release: Release,
+  unconverged: readonly Standing[],
+  now: number,
+): readonly Standing[] {
+  const isPastDeadline = now >= (release.deadline ?? 0);
+  if (!isPastDeadline && !hasFailure(unconverged)) return [];
+  const excused = unconverged.filter(({ name }) => isExcused(view, release, name, now));
+  return isPastDeadline || hasFailure(excused) ? excused : [];
 }
 
-/** Checks a running release, and returns the changes that end it or record its progress, by the rules at the top of this file. */
-export function watchRelease(view: View, release: Release, now: number): readonly Change[] {
-  const { stack, deadline = 0, runningSince = now, meta } = release;
-  const open = inStates(serviceStandings(view, release, now), 'waiting', 'failed');
-  if (open.length === 0 && isProven(view, release, now)) return succeed(view, release, now);
+const hasFailure = (standings: readonly Standing[]): boolean =>
+  standings.some(({ state }) => state === 'failed');
 
-  const excused = excusedToSkip(view, release, open, now);
-  const isJudged = ({ name }: Standing): boolean => !excused.some((one) => one.name === name);
-  const services = open.filter(isJudged);
-  const isRunning = services.length === 0;
-  const ranMs = isRunning ? now - runningSince : 0;
-  const sites = awaitedSites(view, stack, ranMs, now).filter(isJudged);
-  const tooSlow = `did not converge within ${Math.round((Math.min(now, deadline) - meta.createdAt) / 1_000)} s`;
-  const failed = inStates([...services, ...sites], 'failed');
-  const { changes, hasRun, hasFailed } = trackStability(release, isRunning, failed.length > 0, now);
-
-  // Success is checked before the deadline, so that a leader that checks late does not fail a stack that works.
-  if (hasRun && sites.length === 0)
-    return excused.length === 0
-      ? succeed(view, release, now)
-      : excuse(view, release, failureOf(now < deadline ? 'failed' : tooSlow, excused), now);
-
-  // A fault that waiting cannot fix has lasted long enough. If all services run, the fault must be in a site.
-  if (hasFailed) return fail(view, release, hasRun ? 'cannot be reached' : 'failed', failed, now);
-
-  // Whatever is still open may only be slow.
-  if (now < deadline) return changes;
-
-  // The time is up, and tasks are missing.
-  if (!isRunning) return fail(view, release, tooSlow, open, now);
-
-  // The services were in time, but their sites have stayed silent.
-  if (ranMs >= releaseTimeMs.sites) return fail(view, release, 'cannot be reached', sites, now);
-
-  // Services that began to run just before the deadline still get the time to prove themselves.
-  return changes;
-}
-
-/** Makes the release's changes final. */
+/** Makes the release's changes final: deletes the pruned services, and updates the release's snapshot of the stack (`content`). */
 function keepChanges(view: View, release: Release): readonly Change[] {
   const { stack, isRepeat, work } = release;
   // A deploy that has changed nothing adds no version, so its result applies to the current release.
@@ -237,21 +260,21 @@ function isGoodDespite(
   // An excused service must have the same version as in the last good release. Otherwise a broken version would become a rollback target
   // just because it was deployed twice.
   const lastGood = historyOf(view, stack).findLast(isGood);
-  const proven = lastGood?.content ?? noContent;
-  if (driftedIn(proven, contentOf(view, stack)).some(({ name }) => names.includes(name)))
-    return false;
+  const changedSinceGood = driftedIn(lastGood?.content ?? noContent, contentOf(view, stack));
+  if (changedSinceGood.some(({ name }) => names.includes(name))) return false;
   const predecessor = predecessorOf(view, release);
   if (predecessor !== undefined && isGood(predecessor)) return true;
   // The failed predecessor may have broken the excused services by changing other services, and this release may still have that change.
   // So each excused service must have been excused in the last good release too, or must lack only nodes to run on.
+  const wasExcusedBefore = ({ spec }: Service): boolean =>
+    lastGood !== undefined && staysExcused(view, lastGood, spec.Name, now);
   return servicesOf(view, stack)
     .filter(({ spec }) => names.includes(spec.Name))
-    .filter(({ spec }) => !(lastGood && staysExcused(view, lastGood, spec.Name, now)))
-    .every((service) => lacksOnlyNodes(view, service, now));
+    .every((service) => wasExcusedBefore(service) || lacksOnlyNodes(view, service, now));
 }
 
-/** Ends a release that has failed only for excused services. */
-function excuse(
+/** Ends a release that has failed only for excused services (rule 4). If it is `isUnproven`, a default rollback skips it. */
+function failKeepingChanges(
   view: View,
   release: Release,
   failure: ReleaseFailure,
@@ -298,18 +321,20 @@ function fail(
   const failureChange = patchOf('release', id, { failure: failureOf(what, causes) });
   // `work.before`, the snapshot of the stack before the release, exists only if a failure is to be rolled back automatically.
   if (work?.before === undefined) return [failureChange, endRelease(release, 'failed', now)];
+  // `likelyNodes` are the nodes that should fetch the earlier images before the rollback.
   const likelyNodes = servicesToFetch(view, release.stack, work.before, now);
-  const phase = {
-    ...(likelyNodes.length > 0
+  const fetchFields =
+    likelyNodes.length > 0
       ? { likelyNodes, fetch: { until: now + releaseTimeMs.undo, progress: [] } }
-      : { likelyNodes: undefined }),
+      : { likelyNodes: undefined };
+  const rollbackChange = patchOf('release', id, {
+    outcome: 'rolling-back',
+    drainingSince: undefined,
+    ...fetchFields,
     // This deadline is no time limit. It is the earliest start of the rollback, so that clients can first read the failed tasks' logs.
     deadline: now + releaseTimeMs.logs,
     runningSince: undefined,
     failingSince: undefined,
-  };
-  return [
-    failureChange,
-    patchOf('release', id, { outcome: 'rolling-back', drainingSince: undefined, ...phase }),
-  ];
+  });
+  return [failureChange, rollbackChange];
 }

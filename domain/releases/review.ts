@@ -68,17 +68,25 @@ type Verdict = 'settled' | 'open' | { [Field in keyof Release]?: Release[Field] 
  * @param earlyUntil A single crash before this time counts too, until the replica has recovered from it.
  */
 function crashingIn(view: View, stack: string, now: number, earlyUntil = 0): readonly string[] {
-  const crashes = (slot: Slot): boolean => {
+  const isSlotCrashing = (slot: Slot): boolean => {
     const { state, loop } = healthIn(view, slot, now);
     if (state === 'unknown') return false;
-    const [first, last] = [exitsIn(slot)[0], exitsIn(slot).at(-1)];
-    const isEarly = first && first.at < earlyUntil && last?.state === 'failed';
-    if (isEarly && last.ranMs < earlyCrashMs && ['recovering', 'down'].includes(state)) return true;
+    const hasNotRecovered = state === 'recovering' || state === 'down';
+    if (hasNotRecovered && hasCrashedEarly(slot, earlyUntil)) return true;
     return loop.some((exit) => exit.state !== 'complete');
   };
   return servicesOf(view, stack)
-    .filter((one) => !isJob(one) && presentSlots(view, one).some(crashes))
+    .filter((service) => !isJob(service) && presentSlots(view, service).some(isSlotCrashing))
     .map(({ spec }) => spec.Name);
+}
+
+/** Reports whether the replica first exited before `earlyUntil`, and its latest exit was a failure soon after a start. */
+function hasCrashedEarly(slot: Slot, earlyUntil: number): boolean {
+  const exits = exitsIn(slot);
+  const firstExit = exits[0];
+  const latestExit = exits.at(-1);
+  if (firstExit === undefined || latestExit?.state !== 'failed') return false;
+  return firstExit.at < earlyUntil && latestExit.ranMs < earlyCrashMs;
 }
 
 /** Returns the first crashing service of a good release. Excused services that a rollback would not change are skipped. */
@@ -138,7 +146,7 @@ export function isFaulty(view: View, release: Release, now: number): boolean {
     return culprits.some((name) => !excused.includes(name));
   }
   if (release.failure) return true;
-  // it has yet to succeed, so every crash is an early one
+  // The release has yet to succeed, so every crash counts as an early one.
   if (crashingIn(view, release.stack, now, Infinity).length > 0) return true;
   return serviceStandings(view, release, now).some(({ state }) => state === 'failed');
 }
@@ -174,21 +182,27 @@ function reviewRelease(view: View, release: Release, now: number): Verdict {
   const loop = loopMarkOf(view, release, now);
   if (loop !== release.loop) return { loop };
   if (loop) return 'open';
-  const early = culpritOf(view, release, now, endedAt + earlyCrashMs);
-  if (early !== release.suspect) return { suspect: early };
-  if (early) return 'open';
-  const hasRun = (ms: number): boolean => (ranForMs(view, stack, now) ?? -1) >= ms;
-  // A failed release becomes a success if it converges late, for example behind a canary or an update window, or after a failed start.
-  if (outcome === 'failed')
-    return hasRun(reviewMs.release) &&
-      serviceStandings(view, release, now, { ignoresPause: hasRun(reviewMs.drift) }).every(
-        ({ state }) => state === 'done',
-      )
-      ? { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined }
-      : 'open';
-  // Somebody has undone the drift, so the release is the latest version again.
-  if (drifts) return hasRun(reviewMs.release) ? { drifts: undefined } : 'open';
-  return 'settled';
+  const suspect = culpritOf(view, release, now, endedAt + earlyCrashMs);
+  if (suspect !== release.suspect) return { suspect };
+  if (suspect) return 'open';
+  if (outcome === 'failed') {
+    if (!hasConvergedLate(view, release, now)) return 'open';
+    return { outcome: 'succeeded', failure: undefined, endedAt: now, drifts: undefined };
+  }
+  if (!drifts) return 'settled';
+  // Somebody has undone the drift. Once the stack runs, the release is the latest version again.
+  return hasRunFor(view, stack, reviewMs.release, now) ? { drifts: undefined } : 'open';
+}
+
+const hasRunFor = (view: View, stack: string, durationMs: number, now: number): boolean =>
+  (ranForMs(view, stack, now) ?? -1) >= durationMs;
+
+/** Reports whether a failed release runs after all, for example after a canary, an update window or a failed start has delayed it. */
+function hasConvergedLate(view: View, release: Release, now: number): boolean {
+  if (!hasRunFor(view, release.stack, reviewMs.release, now)) return false;
+  const ignoresPause = hasRunFor(view, release.stack, reviewMs.drift, now);
+  const standings = serviceStandings(view, release, now, { ignoresPause });
+  return standings.every(({ state }) => state === 'done');
 }
 
 /** Reviews a drifted stack. A drift is recorded as soon as it has run well, because a later fault or change would erase the evidence. */
@@ -198,12 +212,13 @@ function reviewDrift(
   present: StackContent,
   now: number,
 ): Verdict {
-  const others = drifts.filter((one) => hasDrifted(one, present));
+  const otherVersions = drifts.filter((one) => hasDrifted(one, present));
+  const isPresentRecorded = otherVersions.length < drifts.length;
   // If the present version crashes, it is removed from the recorded drifts, so that no rollback returns to it.
   if (crashingIn(view, stack, now).length > 0)
-    return others.length < drifts.length ? { drifts: others } : 'open';
-  const last = drifts.at(-1);
-  if (last && !hasDrifted(last, present)) return 'settled';
-  const hasRun = (ranForMs(view, stack, now) ?? 0) >= reviewMs.drift;
-  return hasRun ? { drifts: [...others, present].slice(-driftsRetained) } : 'open';
+    return isPresentRecorded ? { drifts: otherVersions } : 'open';
+  const newestDrift = drifts.at(-1);
+  if (newestDrift && !hasDrifted(newestDrift, present)) return 'settled';
+  if (!hasRunFor(view, stack, reviewMs.drift, now)) return 'open';
+  return { drifts: [...otherVersions, present].slice(-driftsRetained) };
 }

@@ -139,23 +139,28 @@ function taskReasonOf(
   const outcome = isJob(service) ? jobEndOf(service)?.outcome : undefined;
   if (outcome !== undefined && outcome !== 'succeeded') return 'failed';
   const { Condition, MaxAttempts = 0 } = spec.TaskTemplate.RestartPolicy ?? {};
+  const neverRestarts = Condition === 'none';
   // These are the latest tasks of the slots that do not serve.
-  const down = slots.flatMap((slot) => (slot.some(isServing) ? [] : slot[0]));
-  const ended = down.filter((task) => !isWanted(task.desired));
-  if (Condition === 'none' && down.some(hasFailed)) return 'failed';
+  const notServing = slots.flatMap((slot) => (slot.some(isServing) ? [] : slot[0]));
+  if (neverRestarts && notServing.some(hasFailed)) return 'failed';
   if (isJob(service) && running >= desired) return 'completed';
   if (hasLoop) return 'restart-loop';
+
+  // The service has converged if each desired replica serves, or has exited cleanly and is allowed to.
   const serving = isJob(service) ? running : Math.max(0, running - leaving);
   const finished = canEnd(spec) && !isJob(service) ? exited : 0;
   // Docker's count of desired tasks omits a global service's tasks during their restart delay.
-  const isDelayed = spec.Mode.Global && down.some((task) => task.desired === 'ready');
-  if (serving + finished >= desired && !isDelayed)
-    return finished > 0 && (serving < desired || serving === 0) ? 'exited' : 'running';
+  const awaitsRestart = spec.Mode.Global && notServing.some((task) => task.desired === 'ready');
+  if (serving + finished >= desired && !awaitsRestart) {
+    const allServe = serving >= desired && serving !== 0;
+    return finished > 0 && !allServe ? 'exited' : 'running';
+  }
+
   // A replacement is stored before its predecessor is shut down. So if a slot's latest task has ended, no replacement will follow.
-  if (MaxAttempts > 0 && ended.some(hasFailed)) return 'failed';
-  if (Condition === 'none' && !ended.every(hasCompleted)) return 'stopped';
+  const endedForGood = notServing.filter((task) => !isWanted(task.desired));
+  if (MaxAttempts > 0 && endedForGood.some(hasFailed)) return 'failed';
+  if (neverRestarts && !endedForGood.every(hasCompleted)) return 'stopped';
   if (isJob(service) && slots.some(([latest]) => isRunning(latest))) return 'in-progress';
-  return down.filter((task) => isWanted(task.desired)).every(isUnscheduled)
-    ? 'pending'
-    : 'starting';
+  const yetToStart = notServing.filter((task) => isWanted(task.desired));
+  return yetToStart.every(isUnscheduled) ? 'pending' : 'starting';
 }

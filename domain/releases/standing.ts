@@ -91,11 +91,11 @@ function lacksLiveTask(view: View, service: Service, replicas: readonly Health[]
 }
 
 function noLiveTaskText(view: View, tasks: readonly Task[]): string {
-  const held = tasks.find(
+  const onOutdatedNode = tasks.find(
     ({ desired, nodeId }) => isWanted(desired) && isOutdated(view.node(nodeId)),
   );
-  return held
-    ? `its node ${hostOfNode(view, held.nodeId)} ${needsUpgrade}`
+  return onOutdatedNode
+    ? `its node ${hostOfNode(view, onOutdatedNode.nodeId)} ${needsUpgrade}`
     : 'no task is running on a node that is up';
 }
 
@@ -159,28 +159,48 @@ export function serviceStandings(
   now: number,
   { ignoresPause = false } = {},
 ): readonly Standing[] {
-  const { stack, restores, undone, work, meta } = release;
-  // Either a user has requested a rollback (`restores`), or this release has failed and is rolled back automatically (`undone`).
-  const isRollback = restores !== undefined || undone !== undefined;
-  const own = servicesOf(view, stack)
+  const { stack, undone, work } = release;
+  const isRollback = isRollingBack(release);
+  const isAwaited = (service: Service): boolean => {
     // Services that `--prune` is about to remove do not count, unless the release is undone, which brings them back.
-    .filter((service) => undone ?? !work?.pruned.includes(service.id))
-    .filter((service) => !(isRollback && isJob(service)))
-    .map((service) => {
-      // A rolled-back update fails the release, unless the release is itself a rollback, or the update began before the release.
-      const isEarlierUpdate = (service.updateStatus?.startedAt ?? meta.createdAt) < meta.createdAt;
-      const acceptsRollback = isRollback || isEarlierUpdate;
-      const hasOwnSpec = acceptsRollback || service.updateStatus?.state !== 'rollback_paused';
-      const judged = ignoresPause && hasOwnSpec ? unpaused(service) : service;
-      const standing = standingOf(view, observeService(view, judged, now), acceptsRollback, now);
-      if (standing.state === 'failed' && awaitsPeersRollback(view, service))
-        return { ...standing, state: 'waiting' as const };
-      const prepared = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
-      return standing.state === 'waiting' && prepared?.nodeIds.length === 0
-        ? { ...standing, text: `${standing.text} (no node could fetch its image in advance)` }
-        : standing;
-    });
-  return isRollback ? [...own, ...stoppingNodes(view, stack)] : own;
+    if (!undone && work?.pruned.includes(service.id)) return false;
+    return !(isRollback && isJob(service));
+  };
+  const standings = servicesOf(view, stack)
+    .filter(isAwaited)
+    .map((service) => standingInRelease(view, release, service, now, ignoresPause));
+  return isRollback ? [...standings, ...stoppingNodes(view, stack)] : standings;
+}
+
+/** Reports whether a user has requested this release as a rollback, or it has failed and is being rolled back automatically. */
+const isRollingBack = ({ restores, undone }: Release): boolean =>
+  restores !== undefined || undone !== undefined;
+
+/** Returns the progress of one of the release's services. */
+function standingInRelease(
+  view: View,
+  release: Release,
+  service: Service,
+  now: number,
+  ignoresPause: boolean,
+): Standing {
+  const { updateStatus } = service;
+  const { createdAt } = release.meta;
+  // A rolled-back update fails the release, unless the release is itself a rollback, or the update began before the release.
+  const isEarlierUpdate = (updateStatus?.startedAt ?? createdAt) < createdAt;
+  const acceptsRollback = isRollingBack(release) || isEarlierUpdate;
+  // A service whose own rollback is paused no longer has the release's spec, so its tasks do not show whether the release works.
+  const hasReleaseSpec = acceptsRollback || updateStatus?.state !== 'rollback_paused';
+  const judged = ignoresPause && hasReleaseSpec ? unpaused(service) : service;
+  const standing = standingOf(view, observeService(view, judged, now), acceptsRollback, now);
+  if (standing.state === 'failed' && awaitsPeersRollback(view, service))
+    return { ...standing, state: 'waiting' };
+
+  const imageNodes = release.likelyNodes?.find(({ serviceId }) => serviceId === service.id);
+  const hasFetchFailed = imageNodes?.nodeIds.length === 0;
+  if (standing.state === 'waiting' && hasFetchFailed)
+    return { ...standing, text: `${standing.text} (no node could fetch its image in advance)` };
+  return standing;
 }
 
 /** Returns the stack's services that do not run. An update that was rolled back does not count. */
@@ -203,25 +223,25 @@ export function ranForMs(view: View, stack: string, now: number): number | undef
   return healthyForMs(services.flatMap((service) => replicasIn(view, service, now)));
 }
 
-/** A routed task that has not passed its start after this time may never do so, ms. */
-const heldMs = 60_000;
+/** A task that has been starting with an error for this long, such as a failing route check, may never finish its start, ms. */
+const stuckStartMs = 60_000;
 
-/**
- * Reports whether the service's update is in progress and not stuck. The update is stuck if a new task has exited by itself, cannot be
- * scheduled, or has been `starting` with an error message for `heldMs`.
- */
+/** Reports whether the service's update is in progress, and none of its new tasks is stuck. */
 export function isProgressing(view: View, name: string, now: number): boolean {
   const service = view.serviceByName(name);
-  const isHeld = ({ status: { state, err }, meta }: Task): boolean =>
-    err !== undefined &&
-    (state === 'pending' || (state === 'starting' && now - meta.updatedAt >= heldMs));
-  const isStuck = (task: Task): boolean =>
-    task.specVersion === service?.specVersion && (endedItself(task) || isHeld(task));
-  return (
-    service !== undefined &&
-    isActive(service) &&
-    ![...view.tasksOfService(service.id)].some(isStuck)
+  if (service === undefined || !isActive(service)) return false;
+  return ![...view.tasksOfService(service.id)].some(
+    (task) => task.specVersion === service.specVersion && isStuck(task, now),
   );
+}
+
+/** Reports whether the task has exited by itself, cannot be scheduled, or has been starting with an error for too long. */
+function isStuck(task: Task, now: number): boolean {
+  if (endedItself(task)) return true;
+  const { state, err } = task.status;
+  if (err === undefined) return false;
+  if (state === 'pending') return true;
+  return state === 'starting' && now - task.meta.updatedAt >= stuckStartMs;
 }
 
 /** Returns a waiting standing for each live node that still runs replaced tasks of the stack. */

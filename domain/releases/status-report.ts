@@ -20,17 +20,16 @@ import { serviceStatusOf } from './service-status.ts';
 export function statusReportOf(view: View, service: Service, now: number): ApiServiceStatus {
   const { id, spec, updateStatus: update } = service;
   const reasons = serviceReasons(view, id, now);
-  // A global service's task count is unknown until its tasks exist.
-  const isUpdateDue = reasons.some(({ kind }) =>
-    kind === 'tasks-not-created' ? isGlobal(service) : !update && kind.startsWith('update-'),
-  );
+  // `isUpdateDue` means that the leader has yet to act on the service's spec.
+  const isUpdateDue = reasons.some(({ kind }) => {
+    // A global service's task count is unknown until its tasks exist.
+    if (kind === 'tasks-not-created') return isGlobal(service);
+    return !update && kind.startsWith('update-');
+  });
   const observed = observeService(view, service, now);
   const status = serviceStatusOf(observed, isUpdateDue);
-  const runsOnce = spec.Mode.Replicated && spec.TaskTemplate.RestartPolicy?.Condition === 'none';
   const isPending = status.Reason === 'pending';
-  // Lost tasks are counted only where they may never be replaced: in jobs, and in pending services that are never restarted.
-  const mayLose = isJob(service) ? status.Reason !== 'scheduled' : runsOnce && isPending;
-  const Lost = mayLose
+  const Lost = countsLostTasks(service, status.Reason)
     ? observed.wholeSlots.filter((slot) => isLost(view, service, slot)).length
     : 0;
   return {
@@ -42,6 +41,14 @@ export function statusReportOf(view: View, service: Service, now: number): ApiSe
     ...(update && { Update: update.state }),
     Reasons: reasons.map(reasonText),
   };
+}
+
+/** Reports whether lost tasks may never be replaced. That is so in jobs without a schedule, and in pending services that never restart. */
+function countsLostTasks(service: Service, reason: ApiServiceStatus['Reason']): boolean {
+  if (isJob(service)) return reason !== 'scheduled';
+  const { Mode, TaskTemplate } = service.spec;
+  if (!Mode.Replicated) return false;
+  return TaskTemplate.RestartPolicy?.Condition === 'none' && reason === 'pending';
 }
 
 /** Reports whether the slot's last task was lost with its node, and has no replacement. */
