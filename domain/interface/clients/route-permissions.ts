@@ -48,12 +48,12 @@ function checkClaim(
     .filter(({ takenBy }) => takenBy === undefined)
     .toSorted((a, b) => a.path.length - b.path.length);
   const covering = byLength.findLast((one) => `${path}/`.startsWith(`${one.path}/`));
+  const affectedRoutes: Route[] = [];
   // A new path affects the route that serves it now, or all of the domain's routes if none does.
+  if (!previous) affectedRoutes.push(...(covering ? [covering] : byLength));
   // A new certificate affects the domain's owner.
-  const affectedRoutes = [
-    ...(previous ? [] : covering ? [covering] : byLength),
-    ...(secretId === undefined || secretId === previous?.secretId ? [] : byLength.slice(0, 1)),
-  ];
+  const hasNewCertificate = secretId !== undefined && secretId !== previous?.secretId;
+  if (hasNewCertificate) affectedRoutes.push(...byLength.slice(0, 1));
   if (affectedRoutes.every(({ service }) => mayRouteTo(client, service.spec))) return;
   throw denied(client, previous ? `change the certificate of ${host}` : `claim ${host}${path}`);
 }

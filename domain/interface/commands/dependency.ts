@@ -46,32 +46,45 @@ export const updateCommandFor = (kind: DependencyKind): Command =>
 export const removeCommandFor = (kind: DependencyKind): Command =>
   command(`${kind}.remove`, { id: field.id }, (view, _ctx, body) => {
     const found = existing(kind, body.id, view.get(kind, body.id));
-    const { spec } = found;
     // An update of the content keeps older versions, which have `replacedBy`. Removing the newest version removes them all.
-    const versions = found.replacedBy === undefined ? versionsOf(view, kind, found) : [found];
-    const ids = new Set(versions.map(({ id }) => id));
-    const users = [...view.list('service')].filter((service) =>
-      specsInUse(service)
-        .flatMap(({ TaskTemplate }) => referencesOf(TaskTemplate.ContainerSpec))
-        .some((one) => one.kind === kind && ids.has(one.id)),
-    );
-    if (users.length > 0) {
-      const names = users.map((service) => service.spec.Name).join(', ');
-      const refusal = `${kind} '${spec.Name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${names}`;
-      throw invalid(withNote(refusal, kind === 'secret' ? backupSecretNote(users) : ''));
-    }
-    if (kind === 'secret' && found.replacedBy === undefined && recoveryUsing(view, spec.Name))
-      throw invalid(
-        `secret '${spec.Name}' is in use by recovery: first run "natswarm recovery disable"`,
-      );
-    const [target] =
-      kind === 'secret' && found.replacedBy === undefined ? targetsUsing(view, spec.Name) : [];
-    if (target)
-      throw invalid(
-        `secret '${spec.Name}' is in use by an alert target: first run "natswarm alert rm ${shellWord(target.name)}"`,
-      );
+    const isNewest = found.replacedBy === undefined;
+    const versions = isNewest ? versionsOf(view, kind, found) : [found];
+    requireUnusedByServices(view, kind, found, versions);
+    if (kind === 'secret' && isNewest) requireUnusedBySwarm(view, found);
     return { changes: versions.map(({ id }) => ({ op: 'delete', kind, id })), result: {} };
   });
+
+/** Throws if a service uses one of these versions of the secret or config. */
+function requireUnusedByServices(
+  view: View,
+  kind: DependencyKind,
+  { spec }: Dependency,
+  versions: readonly Dependency[],
+): void {
+  const ids = new Set(versions.map(({ id }) => id));
+  const users = [...view.list('service')].filter((service) =>
+    specsInUse(service)
+      .flatMap(({ TaskTemplate }) => referencesOf(TaskTemplate.ContainerSpec))
+      .some((one) => one.kind === kind && ids.has(one.id)),
+  );
+  if (users.length === 0) return;
+  const names = users.map((service) => service.spec.Name).join(', ');
+  const refusal = `${kind} '${spec.Name}' is in use by the following service${users.length > 1 ? 's' : ''}: ${names}`;
+  throw invalid(withNote(refusal, kind === 'secret' ? backupSecretNote(users) : ''));
+}
+
+/** Throws if disaster recovery or an alert target uses the secret. Both refer to it by name. */
+function requireUnusedBySwarm(view: View, { spec }: Dependency): void {
+  if (recoveryUsing(view, spec.Name))
+    throw invalid(
+      `secret '${spec.Name}' is in use by recovery: first run "natswarm recovery disable"`,
+    );
+  const [target] = targetsUsing(view, spec.Name);
+  if (target)
+    throw invalid(
+      `secret '${spec.Name}' is in use by an alert target: first run "natswarm alert rm ${shellWord(target.name)}"`,
+    );
+}
 
 /** Returns all versions of a secret or config, including the newest one. */
 export const versionsOf = (

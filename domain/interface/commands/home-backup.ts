@@ -24,7 +24,14 @@ import { copyOn, putHome } from '../../orchestration/volume-placement/copies.ts'
 import { isDirectory } from '../../orchestration/volume-placement/directories.ts';
 import { volumeUses, writtenTogether } from '../../orchestration/volume-placement/mounts.ts';
 import { listed } from '../../common/words.ts';
-import { type Command, command, field, textFields } from './command.ts';
+import {
+  type Command,
+  type CommandContext,
+  command,
+  type Decision,
+  field,
+  textFields,
+} from './command.ts';
 import {
   refuse,
   requireHome,
@@ -61,48 +68,54 @@ export const homeBackup: Command = command('home.backup', backupFields, (view, c
   // as a whole, so the user's consent for one volume at a time would never let a run succeed.
   const newHistoryChanges = ({ TaskTemplate }: ServiceSpec): readonly Change[] =>
     isNewHistory ? volumesSavedBy(TaskTemplate).map((name) => newHistory(view, name, ctx.now)) : [];
-  const requireRunnable = ({ TaskTemplate }: ServiceSpec): void =>
-    requireCurrent(
-      view,
-      volumesSavedBy(TaskTemplate).flatMap((name) => view.get('home', name) ?? []),
-      nodeId,
-    );
-  const job = ownJobOf(view, volume);
-  const managed = managedJobOf(view, volume);
-  if (managed && !job && !Object.values(settings).some(Boolean)) {
-    requireRunnable(managed.spec);
-    const run = withSpec(managed, withForcedRun(managed.spec), ctx.now);
-    return { changes: [...newHistoryChanges(managed.spec), run], result: { id: managed.id } };
+
+  const ownJob = ownJobOf(view, volume);
+  const managedJob = managedJobOf(view, volume);
+  const hasSettings = Object.values(settings).some(Boolean);
+  if (managedJob && !ownJob && !hasSettings) {
+    const { id, spec } = managedJob;
+    requireRunnable(view, spec, nodeId);
+    const run = withSpec(managedJob, withForcedRun(spec), ctx.now);
+    return { changes: [...newHistoryChanges(spec), run], result: { id } };
   }
-  const base = job?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
-  const spec = withSettings(view, base, body, job);
-  if (!body.schedule) requireRunnable(spec);
+
+  const baseSpec = ownJob?.spec ?? emptyJob(jobName(view, volume, 'backup', ctx.newId));
+  const spec = withSettings(view, baseSpec, body, ownJob);
+  if (!body.schedule) requireRunnable(view, spec, nodeId);
   // These kinds of backup are refused unless the volume's node is ready and its natswarm is not outdated.
   const isPause = body.maxDowntime || backupPlanOf(spec.TaskTemplate)?.method === 'pause';
   if (isPause || isDirectory(volume) || body.method === 'live') requireStorageNode(view, nodeId);
-  if (job !== undefined) {
-    const { changes } = serviceUpdate.decide(view, ctx, {
-      id: job.id,
-      version: job.meta.version,
-      spec,
-    });
-    return {
-      changes: [...newHistoryChanges(spec), ...changes],
-      result: { id: job.id, warnings: changeWarnings(job.spec, spec) },
-    };
-  }
+  const { changes, result } = ownJob
+    ? updateJob(view, ctx, ownJob, spec)
+    : createJob(view, ctx, spec, { runsNow: !body.schedule });
+  return { changes: [...newHistoryChanges(spec), ...changes], result };
+});
+
+/** Throws if one of the job's volumes has an outdated copy on this node. */
+function requireRunnable(view: View, { TaskTemplate }: ServiceSpec, nodeId: string): void {
+  const homes = volumesSavedBy(TaskTemplate).flatMap((name) => view.get('home', name) ?? []);
+  requireCurrent(view, homes, nodeId);
+}
+
+function updateJob(view: View, ctx: CommandContext, job: Service, spec: ServiceSpec): Decision {
+  const { id, meta } = job;
+  const { changes } = serviceUpdate.decide(view, ctx, { id, version: meta.version, spec });
+  return { changes, result: { id, warnings: changeWarnings(job.spec, spec) } };
+}
+
+function createJob(
+  view: View,
+  ctx: CommandContext,
+  spec: ServiceSpec,
+  { runsNow }: { readonly runsNow: boolean },
+): Decision {
   const id = ctx.newId();
   const { changes } = serviceCreate.decide(view, { ...ctx, newId: () => id }, { spec });
+  if (!runsNow) return { changes, result: { id } };
   // A new scheduled job waits for its schedule. These fields start its first run now.
-  const run: Change = {
-    op: 'patch',
-    kind: 'service',
-    id,
-    fields: { runVersion: 1, executedAt: ctx.now },
-  };
-  const runs = body.schedule ? [] : [run];
-  return { changes: [...newHistoryChanges(spec), ...changes, ...runs], result: { id } };
-});
+  const fields = { runVersion: 1, executedAt: ctx.now };
+  return { changes: [...changes, { op: 'patch', kind: 'service', id, fields }], result: { id } };
+}
 
 /** Warns if the request changes how a scheduled job backs up, because that also applies to its later runs. */
 function changeWarnings(before: ServiceSpec, after: ServiceSpec): readonly string[] {
@@ -137,56 +150,65 @@ function withSettings(view: View, spec: ServiceSpec, body: Body, job?: Service):
     );
   // '' keeps an existing job's method. A new job defaults to `pause`, which freezes the containers that write to the volume.
   const method = body.method || (before ? '' : 'pause');
-  const mounts = mountsFor(view, body, (method || before?.method) === 'pause', job);
+  const isPause = (method || before?.method) === 'pause';
+  const mounts = isPause ? pauseMounts(view, body, job) : singleVolumeMounts(body.id, job);
   const next = withJobSettings(view, spec, { ...body, secret, method }, mounts);
   return body.schedule ? next : withForcedRun(next);
 }
 
-/**
- * Returns the mounts of the backup job. With the method `pause`, one freeze also covers the other volumes that the same tasks write to,
- * unless they are excluded or have a job of their own. Each volume keeps the retention that recovery has given it.
- */
-function mountsFor(
-  view: View,
-  { id: volume, keep }: Body,
-  isPause: boolean,
-  job?: Service,
-): readonly Mount[] {
-  const present = volumesSavedBy(job?.spec.TaskTemplate);
-  if (isPause) {
-    const { nodeId } = requireLiveCopy(view, volume);
-    const hasNoOtherJob = (id: string): boolean => {
-      const own = ownJobOf(view, id);
-      return own === undefined || own === job;
-    };
-    // The volumes that this job could cover: those whose data is only on this node, and that have no other job.
-    const eligible = [...view.list('home')]
-      .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
-      .flatMap(({ id }) => (id === volume || hasNoOtherJob(id) ? id : []));
-    // A bind-mounted directory may be very large, so it may need the user's consent before its first backup.
-    const included = eligible.filter(
-      (id) => !view.get('home', id)?.isExcluded && (id === volume || !awaitsConsent(view, id)),
-    );
-    const group = writtenTogether(included, volumeUses(view)).find((one) => one.includes(volume));
-    const retained = present.filter((name) => eligible.includes(name));
-    const retentionOf = (name: string): string | undefined => {
-      const before = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find(
-        ({ Source }) => Source === name,
-      );
-      const inherited = retentionIn(managedJobOf(view, name), name)?.join();
-      // A retention in the request replaces that of the requested volume, so its mount gets no retention of its own.
-      return name === volume && keep
-        ? undefined
-        : (inherited ?? before?.VolumeOptions?.Labels?.[backupLabels.keep]);
-    };
-    return [...new Set([...retained, volume, ...(group ?? [])])].map((name, i) =>
-      jobMount(name, i, retentionOf(name)),
-    );
-  }
-  const others = present.filter((name) => name !== volume);
-  if (job && others.length > 0)
+/** Returns the mounts of a job with any method but `pause`. Such a job backs up one volume, so this throws if the job covers others. */
+function singleVolumeMounts(volume: string, job: Service | undefined): readonly Mount[] {
+  const otherVolumes = volumesSavedBy(job?.spec.TaskTemplate).filter((name) => name !== volume);
+  if (job && otherVolumes.length > 0)
     throw refuse(
-      `the job ${job.spec.Name} also backs up ${listed(others)} in the same freeze. To use another method, first run "docker service rm ${shellWord(job.spec.Name)}"`,
+      `the job ${job.spec.Name} also backs up ${listed(otherVolumes)} in the same freeze. To use another method, first run "docker service rm ${shellWord(job.spec.Name)}"`,
     );
   return job?.spec.TaskTemplate.ContainerSpec.Mounts ?? [jobMount(volume, 0)];
+}
+
+/**
+ * Returns the mounts of a job with the method `pause`. One freeze also covers the other volumes that the same tasks write to,
+ * unless they are excluded or have a job of their own.
+ */
+function pauseMounts(
+  view: View,
+  { id: volume, keep }: Body,
+  job: Service | undefined,
+): readonly Mount[] {
+  const savedSoFar = volumesSavedBy(job?.spec.TaskTemplate);
+  const eligible = volumesEligibleFor(view, volume, job);
+  const mayBeAdded = (name: string): boolean => {
+    if (view.get('home', name)?.isExcluded) return false;
+    // A bind-mounted directory may be very large, so it may need the user's consent before its first backup.
+    return name === volume || !awaitsConsent(view, name);
+  };
+  const groups = writtenTogether(eligible.filter(mayBeAdded), volumeUses(view));
+  const frozenTogether = groups.find((group) => group.includes(volume)) ?? [];
+  const stillSaved = savedSoFar.filter((name) => eligible.includes(name));
+  const names = new Set([...stillSaved, volume, ...frozenTogether]);
+  return [...names].map((name, position) => {
+    const retention = retentionOf(view, name, job);
+    // A retention in the request replaces that of the requested volume, so its mount gets no retention of its own.
+    return jobMount(name, position, name === volume && keep ? undefined : retention);
+  });
+}
+
+/** Returns the volumes that the job of `volume` could cover: those whose data is only on the same node, and that have no other job. */
+function volumesEligibleFor(view: View, volume: string, job: Service | undefined): string[] {
+  const { nodeId } = requireLiveCopy(view, volume);
+  const hasNoOtherJob = (name: string): boolean => {
+    const itsJob = ownJobOf(view, name);
+    return itsJob === undefined || itsJob === job;
+  };
+  return [...view.list('home')]
+    .filter((home) => copyOn(home, nodeId)?.state === 'live' && homesOf(home).length === 1)
+    .map(({ id }) => id)
+    .filter((name) => name === volume || hasNoOtherJob(name));
+}
+
+/** Returns the retention that recovery has given the volume, or else the one that its mount in this job has. */
+function retentionOf(view: View, volume: string, job: Service | undefined): string | undefined {
+  const mount = job?.spec.TaskTemplate.ContainerSpec.Mounts?.find((one) => one.Source === volume);
+  const fromRecovery = retentionIn(managedJobOf(view, volume), volume)?.join();
+  return fromRecovery ?? mount?.VolumeOptions?.Labels?.[backupLabels.keep];
 }

@@ -124,37 +124,43 @@ export const homeAdopt = volumeCommand('home.adopt', chosenCopy, (view, home, bo
   const pathChanges = isUntracked ? pathAdoption(view, path, to) : undefined;
   if (pathChanges && homesOf(home).length === 0)
     return { changes: pathChanges, result: { warnings: [] } };
+
   const copy = copyToAdopt(view, home, to, body.copy);
   if (copy?.state === 'partial' || copy?.erasingAt !== undefined)
     throw refuse(`the copy on node ${hostOfNode(view, to)} is incomplete`);
   const warnings = adoptionWarnings(view, home, to, copy);
+
+  // Only a spare has `volume`. Its files must first replace those of the Docker volume that tasks mount.
   if (copy?.volume !== undefined) {
     requireUnpruned(view, home, to);
     const id = ctx.newId();
-    const source = { kind: 'adopt' } as const;
-    const transfer: VolumeTransfer = {
-      id,
-      to,
-      source,
-      spare: copy.volume,
-      mayOverwrite: true,
-      step: 'stop',
-    };
+    const transfer = spareExchange(id, to, copy.volume);
     return { changes: [putHome({ ...staging(home, copy), transfer })], result: { id, warnings } };
   }
-  const target = newCopy(view, to, 'live');
-  const others = usersOf(view, home, contendersOf(home, target)).filter(
-    ({ nodeId }) => nodeId !== to,
-  );
+
+  // The node's own Docker volume becomes the home at once, and tasks that use a competing copy on another node are stopped.
+  const newHome = newCopy(view, to, 'live');
+  const competingUsers = usersOf(view, home, contendersOf(home, newHome));
+  const usersElsewhere = competingUsers.filter(({ nodeId }) => nodeId !== to);
   return {
     changes: [
-      putHome(adopted(home, target, ctx.now)),
+      putHome(adopted(home, newHome, ctx.now)),
       ...(pathChanges ?? []),
-      ...evictions(others),
+      ...evictions(usersElsewhere),
       ...pinsFollowing(view, home.id, to, ctx.now),
     ],
     result: { warnings },
   };
+});
+
+/** Returns the transfer that adopts a spare. The data is on the node already, so it begins by stopping the volume's users. */
+const spareExchange = (id: string, to: string, spare: string): VolumeTransfer => ({
+  id,
+  to,
+  source: { kind: 'adopt' },
+  spare,
+  mayOverwrite: true,
+  step: 'stop',
 });
 
 /** Serves `natswarm volume release`: lets the volume's users start on an empty volume. Deletes nothing. */
@@ -188,24 +194,31 @@ export const homePrune = volumeCommand(
       throw refuse(
         `${absence}, so a leftover copy may be the only one. First ${replacementAdvice(view, id)}`,
       );
-    const { node, copy: name, expect: expected } = body;
-    // An empty node or copy name selects all.
-    const chosen = home.copies.filter(
-      (copy) => ['', copy.nodeId].includes(node) && ['', volumeOfCopy(home, copy)].includes(name),
-    );
-    if (name !== '' && chosen.length === 0)
-      throw refuse(
-        `volume ${id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`,
-      );
-    const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
-    if (changed)
-      throw refuse(
-        `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
-      );
-    const next = chosen.reduce<Home>((all, copy) => pruned(all, copy, isGivenUp), home);
-    return { changes: [putHome(next)], result: {} };
+    const chosen = copiesToPrune(home, body);
+    const updated = chosen.reduce<Home>((record, copy) => pruned(record, copy, isGivenUp), home);
+    return { changes: [putHome(updated)], result: {} };
   },
 );
+
+/** Returns the copies that a request selects. An empty `node` or `copy` selects all. Throws if one is not in the state `expect`. */
+function copiesToPrune(
+  home: Home,
+  { node, copy: name, expect: expected }: Readonly<Record<'node' | 'copy' | 'expect', string>>,
+): readonly VolumeCopy[] {
+  const chosen = home.copies
+    .filter((copy) => node === '' || copy.nodeId === node)
+    .filter((copy) => name === '' || volumeOfCopy(home, copy) === name);
+  if (name !== '' && chosen.length === 0)
+    throw refuse(
+      `volume ${home.id} has no copy ${quote(name.slice(0, 300))}: see "natswarm volume ls"`,
+    );
+  const changed = chosen.find(({ state }) => expected !== '' && state !== expected);
+  if (changed)
+    throw refuse(
+      `the copy is ${changed.state} now, not ${quote(expected.slice(0, 20))}: see "natswarm doctor"`,
+    );
+  return chosen;
+}
 
 /** Records the project files with which a deploy has filled the volume. A volume that starts empty has no copy yet. */
 export const homeSeed = volumeCommand(

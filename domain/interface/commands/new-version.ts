@@ -17,9 +17,19 @@ import { type Change, patchOf } from '../../store/changes.ts';
 import { retainedContents } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { isTerminal } from '../../common/task-state.ts';
-import { type Command, command, field } from './command.ts';
+import type { FieldsOf } from '../../common/read-fields.ts';
+import { type Command, type CommandContext, command, type Decision, field } from './command.ts';
 import { versionsOf } from './dependency.ts';
 import { objectNotFound } from './faults.ts';
+
+const renewFields = {
+  spec: field.raw,
+  restore: field.text,
+  noRoll: field.flag,
+  keep: field.flag,
+  deploy: field.flag,
+} as const;
+type Body = FieldsOf<typeof renewFields>;
 
 /**
  * Builds the command that adds a new version of a secret or config under its name. Only the spec's name and data are used.
@@ -33,77 +43,72 @@ import { objectNotFound } from './faults.ts';
  *   no deploy or release restores it.
  */
 export const renewCommandFor = (kind: DependencyKind): Command =>
-  command(
-    `${kind}.renew`,
-    {
-      spec: field.raw,
-      restore: field.text,
-      noRoll: field.flag,
-      keep: field.flag,
-      deploy: field.flag,
-    },
-    (view, ctx, body) => {
-      const { Name, Data } = dependencySpecFrom(kind, body.spec, '');
-      const restore = body.restore;
-      if (restore === '') checkData(kind, { Data });
-      const [current] = view.where(kind, 'name', Name.toLowerCase());
-      if (current === undefined) throw objectNotFound(kind, Name);
-      const { Driver } = current.spec;
-      if (Driver !== undefined)
-        throw invalid(
-          `the content of ${kind} ${Name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
-        );
-      const versions = versionsOf(view, kind, current);
-      const restored = versions.find((version) => version.id === restore);
-      if (restore !== '' && !restored) throw objectNotFound(kind, restore);
-      // `kept`: the deploy brings a value that a rotation has replaced, so the current value stays.
-      if (body.deploy && !restored && contentChangeOf(ctx.sha256, current, Data) === 'kept')
-        return { changes: [], result: { id: current.id, services: [], kept: true } };
-      // The version that has the name afterwards. Unchanged data adds no version.
-      const id = restore || (current.spec.Data === Data ? current.id : ctx.newId());
-      const withdraws = kind === 'secret' && !body.deploy && id !== current.id;
-      // The digests of the values that rotations have replaced, by which later deploys are recognized as outdated.
-      const rotatedValues = withdraws
-        ? rotatedValuesAfter(ctx.sha256, current, restored?.spec.Data ?? Data)
-        : current.rotatedValues;
-      // An update would run a plain job again. Job templates and scheduled jobs are safe to update.
-      const users = body.noRoll
-        ? []
-        : [...view.list('service')].filter(
-            (service) =>
-              (!isJob(service) ||
-                isJobTemplate(service.spec) ||
-                scheduleOf(service.spec) !== undefined) &&
-              usesOther(service.spec, kind, current.spec.Name, id),
-          );
-      const newVersionChange: Change = restore
-        ? patchOf(kind, id, { replacedBy: undefined, isWithdrawn: undefined, rotatedValues })
-        : {
-            op: 'put',
-            kind,
-            object: compact({ id, spec: { ...current.spec, Data }, rotatedValues }),
-          };
-      const updates = users.map((service) =>
-        withSpec(service, withVersion(service.spec, kind, current.spec.Name, id), ctx.now),
-      );
-      const warnings =
-        kind === 'secret' && restore === '' ? secretWarnings(view, current, Data) : {};
-      // An older version stays if a service or task uses it, a release may roll back to it, or `keep` asks for it. The rest is deleted.
-      const old = versions.filter((version) => version.id !== id);
-      const held = withdraws ? [] : heldByReleases(view, old);
-      const retained = body.keep ? [...held, current] : held;
-      const used = idsInUse(view, new Set(users));
-      const retired = old.flatMap((version): readonly Change[] =>
-        used.has(version.id) || retained.includes(version)
-          ? retire(kind, version, id, withdraws)
-          : [{ op: 'delete', kind, id: version.id }],
-      );
-      return {
-        changes: [...(id === current.id ? [] : [newVersionChange]), ...updates, ...retired],
-        result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
-      };
-    },
+  command(`${kind}.renew`, renewFields, (view, ctx, body) => renew(view, ctx, kind, body));
+
+function renew(view: View, ctx: CommandContext, kind: DependencyKind, body: Body): Decision {
+  const { Name, Data } = dependencySpecFrom(kind, body.spec, '');
+  const isRestore = body.restore !== '';
+  if (!isRestore) checkData(kind, { Data });
+  const current = requireRenewable(view, kind, Name);
+  const versions = versionsOf(view, kind, current);
+  const restored = versions.find((version) => version.id === body.restore);
+  if (isRestore && !restored) throw objectNotFound(kind, body.restore);
+  // `kept`: the deploy brings a value that a rotation has replaced, so the current value stays.
+  if (body.deploy && !restored && contentChangeOf(ctx.sha256, current, Data) === 'kept')
+    return { changes: [], result: { id: current.id, services: [], kept: true } };
+
+  // Step 1: choose the version that has the name afterwards. Unchanged data adds no version.
+  const id = body.restore || (current.spec.Data === Data ? current.id : ctx.newId());
+  const changesVersion = id !== current.id;
+  const isRotation = kind === 'secret' && !body.deploy && changesVersion;
+  // These are the digests of the values that rotations have replaced, by which later deploys are recognized as outdated.
+  const rotatedValues = isRotation
+    ? rotatedValuesAfter(ctx.sha256, current, restored?.spec.Data ?? Data)
+    : current.rotatedValues;
+  const versionChange: Change = isRestore
+    ? patchOf(kind, id, { replacedBy: undefined, isWithdrawn: undefined, rotatedValues })
+    : { op: 'put', kind, object: compact({ id, spec: { ...current.spec, Data }, rotatedValues }) };
+
+  // Step 2: update the services that use another version.
+  const needsUpdate = (service: Service): boolean =>
+    isSafeToUpdate(service) && usesOtherVersion(service.spec, kind, current.spec.Name, id);
+  const users = body.noRoll ? [] : [...view.list('service')].filter(needsUpdate);
+  const updates = users.map((service) =>
+    withSpec(service, withVersion(service.spec, kind, current.spec.Name, id), ctx.now),
   );
+  const warnings = kind === 'secret' && !isRestore ? secretWarnings(view, current, Data) : {};
+
+  // Step 3: delete each older version, unless a service or task uses it, a release may roll back to it, or `keep` asks for it.
+  const olderVersions = versions.filter((version) => version.id !== id);
+  const restorable = isRotation ? [] : restorableByReleases(view, olderVersions);
+  const retained = body.keep ? [...restorable, current] : restorable;
+  const usedIds = idsInUse(view, new Set(users));
+  const cleanup = olderVersions.flatMap((version): readonly Change[] =>
+    usedIds.has(version.id) || retained.includes(version)
+      ? retire(kind, version, id, isRotation)
+      : [{ op: 'delete', kind, id: version.id }],
+  );
+  return {
+    changes: [...(changesVersion ? [versionChange] : []), ...updates, ...cleanup],
+    result: { id, services: users.map(({ spec }) => spec.Name), ...warnings },
+  };
+}
+
+/** Returns the current version of a secret or config. Throws if there is none, or if a driver supplies its content. */
+function requireRenewable(view: View, kind: DependencyKind, name: string): Dependency {
+  const [current] = view.where(kind, 'name', name.toLowerCase());
+  if (current === undefined) throw objectNotFound(kind, name);
+  const { Driver } = current.spec;
+  if (Driver !== undefined)
+    throw invalid(
+      `the content of ${kind} ${name} comes from the driver ${Driver.Name}: change it there, then update the services with --force`,
+    );
+  return current;
+}
+
+/** Reports whether the service can be updated without running a job again. Job templates and scheduled jobs do not run on an update. */
+const isSafeToUpdate = (service: Service): boolean =>
+  !isJob(service) || isJobTemplate(service.spec) || scheduleOf(service.spec) !== undefined;
 
 /**
  * Marks an older version that is still needed as replaced, and after a rotation as withdrawn.
@@ -123,7 +128,7 @@ function retire(
 }
 
 /** Returns the versions that a retained release refers to, and so may restore. Withdrawn versions are never restored. */
-function heldByReleases(view: View, versions: readonly Dependency[]): readonly Dependency[] {
+function restorableByReleases(view: View, versions: readonly Dependency[]): readonly Dependency[] {
   const ids = new Set(retainedContents(view).flatMap(({ files }) => files.map(({ id }) => id)));
   return versions.filter(({ id, isWithdrawn }) => ids.has(id) && !isWithdrawn);
 }
@@ -162,7 +167,7 @@ function idsInUse(view: View, updated: ReadonlySet<Service>): ReadonlySet<string
   return new Set([...containers].flatMap((one) => referencesOf(one).map(({ id }) => id)));
 }
 
-const usesOther = (
+const usesOtherVersion = (
   { TaskTemplate }: ServiceSpec,
   kind: DependencyKind,
   name: string,

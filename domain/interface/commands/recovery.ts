@@ -70,31 +70,9 @@ export const recoveryEnable: Command = command(
   (view, ctx, body) => {
     requireWritable(view);
     const before = recoveryOf(view);
-    const given = Object.entries(body).flatMap(([name, value]) =>
-      value ? [[name, value.trim()]] : [],
-    );
-    const settings = {
-      ...defaults,
-      ...before?.settings,
-      ...Object.fromEntries(given),
-    } as RecoverySettings;
+    const settings = mergedSettings(before, body);
     checkSettings(view, ctx, settings);
-    const { now } = ctx;
-    // A swarm that enabled recovery before bind-mounted directories were tracked does not back them up until this command runs again.
-    const gainsDirectories = [...view.list('home')].some(({ id }) => awaitsConsent(view, id));
-    const backsUpNow =
-      before?.enabledAt === undefined ||
-      before.settings.secret !== settings.secret ||
-      gainsDirectories;
-    // Unless a backup begins now, a future `nextRunAt` is cleared, so that it is computed again from the new schedule.
-    const fields = backsUpNow
-      ? {
-          settings,
-          enabledAt: before?.enabledAt ?? now,
-          nextRunAt: now,
-          request: { at: now, mayStop: false },
-        }
-      : { settings, ...((before.nextRunAt ?? 0) > now && { nextRunAt: undefined }) };
+    const fields = fieldsAfterEnabling(view, before, settings, ctx.now);
     if (before)
       return done(patchOf('recovery', recoveryId, { ...fields, coversDirectories: true }));
     const keys = { repositoryId: ctx.newId().slice(0, 12), stateKey: ctx.newUnlockKey() };
@@ -105,6 +83,39 @@ export const recoveryEnable: Command = command(
     });
   },
 );
+
+/** Returns the settings from the request. One that is empty there keeps its stored value, or else gets its default. */
+function mergedSettings(
+  before: Recovery | undefined,
+  body: Readonly<Record<string, string>>,
+): RecoverySettings {
+  const given = Object.entries(body).flatMap(([name, value]) =>
+    value ? [[name, value.trim()]] : [],
+  );
+  return { ...defaults, ...before?.settings, ...Object.fromEntries(given) } as RecoverySettings;
+}
+
+/** Returns the fields that store the settings, and that request a backup now if one is needed. */
+function fieldsAfterEnabling(
+  view: View,
+  before: Recovery | undefined,
+  settings: RecoverySettings,
+  now: number,
+): Pick<Recovery, 'settings' | 'enabledAt' | 'request'> & { nextRunAt?: number | undefined } {
+  // A swarm that enabled recovery before bind-mounted directories were tracked does not back them up until it is enabled again.
+  const gainsDirectories = [...view.list('home')].some(({ id }) => awaitsConsent(view, id));
+  const backsUpNow =
+    before?.enabledAt === undefined ||
+    before.settings.secret !== settings.secret ||
+    gainsDirectories;
+  if (backsUpNow) {
+    const enabledAt = before?.enabledAt ?? now;
+    return { settings, enabledAt, nextRunAt: now, request: { at: now, mayStop: false } };
+  }
+  // A future `nextRunAt` is cleared, so that it is computed again from the new schedule.
+  const isNextRunInFuture = (before.nextRunAt ?? 0) > now;
+  return isNextRunInFuture ? { settings, nextRunAt: undefined } : { settings };
+}
 
 /**
  * Records that a recovery file with the present storage settings has been exported.

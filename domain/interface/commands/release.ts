@@ -1,7 +1,8 @@
 import * as v from 'valibot';
 import { daemonFault } from '../../common/errors.ts';
 import { quorumSuggestions } from '../../maintenance/member-advice.ts';
-import type { Release } from '../../model/release.ts';
+import type { Service } from '../../model/objects.ts';
+import type { Release, StackContent } from '../../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { unmatchedText } from '../../orchestration/planners/global.ts';
 import { keptTaskWarning } from '../../orchestration/planners/hold.ts';
@@ -72,26 +73,23 @@ function waitersBefore(view: View, stack: string, key: string | undefined, now: 
 
 /** Throws `stack-busy` if the stack has an unfinished release that blocks others, or if other deploys are ahead in its queue. */
 function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
-  const [holder, [first]] = [
-    blockingReleaseOf(view, stack, now),
-    waitersBefore(view, stack, key, now),
-  ];
+  const blocking = blockingReleaseOf(view, stack, now);
+  const waitingAhead = waitersBefore(view, stack, key, now);
   const busy = (why: string) =>
     daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`, 'stack-busy');
-  if (holder) throw busy(`release ${holder.number}, by ${authorOf(holder)}, has not ended`);
-  if (first) throw busy('other deploys are waiting');
+  if (blocking) throw busy(`release ${blocking.number}, by ${authorOf(blocking)}, has not ended`);
+  if (waitingAhead.length > 0) throw busy('other deploys are waiting');
 }
 
 /** Returns the response to a request that was sent again because its outcome was unknown, or undefined if the request is new. */
-function responseToRepeat(
-  view: View,
-  { id: stack, key, fetched }: Submitter,
-): Decision | undefined {
-  // The release may have been applied or replaced since its images were fetched.
-  if (fetched)
-    return fetchingOf(view, stack)?.id === fetched ? undefined : { changes: [], result: {} };
-  const known = releasesOf(view, stack).find((one) => key && one.key === shortText(key));
-  return known && { changes: [], result: { id: known.id, number: known.number, steps: [] } };
+function responseToRetry(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
+  if (fetched) {
+    // The release may have been applied or replaced since its images were fetched.
+    const isStillWaiting = fetchingOf(view, stack)?.id === fetched;
+    return isStillWaiting ? undefined : { changes: [], result: {} };
+  }
+  const earlier = releasesOf(view, stack).find((one) => key && one.key === shortText(key));
+  return earlier && { changes: [], result: { id: earlier.id, number: earlier.number, steps: [] } };
 }
 
 /**
@@ -124,55 +122,41 @@ export const releaseSubmit: Command = command(
     if (stackOf({ [stackLabel]: stack }) === undefined)
       throw invalid('the name of a stack has 1 to 63 letters, digits, dashes or underscores');
     if (body.services.length === 0) throw invalid('a release needs at least one service');
-    const known = responseToRepeat(view, body);
-    if (known) return known;
+    const retryResponse = responseToRetry(view, body);
+    if (retryResponse) return retryResponse;
     if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
+
+    // Step 1: record the stack's present state in its history, so that a rollback can return to it.
     const draft = new Draft(view, ctx);
     const contentBefore = contentOf(view, stack);
     if (historyOf(view, stack).length === 0 && contentBefore.services.length > 0)
       recordFirst(draft, stack, contentBefore);
-    const recorded = recordDrift(draft, stack);
-    const [current, unfinished] = [currentOf(draft.view, stack), unfinishedOf(view, stack)];
-    // The services that do not run even before this deploy. An automatic rollback does not insist that they run.
+    const driftReleases = recordDrift(draft, stack);
+    const current = currentOf(draft.view, stack);
+    const unfinished = unfinishedOf(view, stack);
+    // These services do not run even before this deploy, so an automatic rollback does not insist that they run.
     const broken =
       rollbackOnFailure && current && !unfinished
         ? brokenServices(view, stack, ctx.now).map(({ name }) => name)
         : [];
-    // The constructor writes the whole stack into the draft.
+
+    // Step 2: write the whole stack into the draft (the constructor does that), and check the result.
     const { steps, created, pruned } = new Deploy(draft, body, unfinished?.work?.pruned ?? []);
     const names = new Set(body.services.map(({ spec }) => nameIn(spec)));
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
     for (const service of deployed) refuseForeignVolumes(view, service);
-    const heldTaskWarnings = deployed.flatMap(
-      (service) => keptTaskWarning(draft.view, service) ?? [],
-    );
-    const suggested = quorumSuggestions(draft.view, deployed);
-    // clients print a deploy's warnings as they are, as the docker CLI does
-    for (const line of [
-      ...checkDirectoriesOf(draft.view, deployed, body.reports),
-      ...deployed.flatMap((service) => coveredVolumeWarnings(view, service)),
-      ...heldTaskWarnings,
-      ...suggested,
-    ])
-      draft.warnings.push(`Warning: ${line}`);
-    for (const service of deployed) {
-      const why = unmatchedText(draft.view, service);
-      if (why) draft.warnings.push(`Warning: ${service.spec.Name} runs on no node. ${why}`);
-    }
+    addServiceWarnings(view, draft, deployed, body.reports);
     const content = contentOf(draft.view, stack, pruned);
     for (const name of uncheckedTemplates(view, content, ctx.now))
       draft.warnings.push(
         `Warning: no available node could run the jobs of ${name}, so its image was not checked.`,
       );
-    // A deploy that changes nothing repeats the current release, and gets no number of its own.
-    const isRepeat =
-      !body.fetched &&
-      current &&
-      isGood(current) &&
-      recorded.length === 0 &&
-      [contentBefore, content].every((one) => isSameContent(one, current.content));
+
+    // Step 3: add the release. A deploy that changes nothing repeats the current release, and gets no number of its own.
+    const mayBeRepeat = !body.fetched && driftReleases.length === 0;
+    const isRepeat = mayBeRepeat && repeatsRelease(current, contentBefore, content);
     const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
-    // The content that an automatic rollback restores, if one was requested.
+    // This is the content that an automatic rollback restores, if one was requested.
     const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, contentBefore));
     const work = {
       isDetached: body.detach === true && !before,
@@ -187,14 +171,44 @@ export const releaseSubmit: Command = command(
       ...compact({ commit: shortText(body.commit), returnsTo }),
       ...(isRepeat && { isRepeat }),
     };
-    return beginRelease(view, body, {
-      command: 'release.submit',
-      draft,
-      own: releaseFields,
-      steps,
-    });
+    return beginRelease(view, body, { command: 'release.submit', draft, releaseFields, steps });
   },
 );
+
+/** Reports whether the current release is good, and the stack matches it both before and after the deploy. */
+function repeatsRelease(
+  current: Release | undefined,
+  before: StackContent,
+  after: StackContent,
+): boolean {
+  if (current === undefined || !isGood(current)) return false;
+  return isSameContent(before, current.content) && isSameContent(after, current.content);
+}
+
+/**
+ * Adds the warnings about the deployed services to the draft. Each has the prefix "Warning:", because clients print them unchanged.
+ * @param view The state before the deploy.
+ */
+function addServiceWarnings(
+  view: View,
+  draft: Draft,
+  deployed: readonly Service[],
+  reports: Parameters<typeof checkDirectoriesOf>[2],
+): void {
+  const downNodeWarnings = deployed.flatMap((one) => keptTaskWarning(draft.view, one) ?? []);
+  const suggestions = quorumSuggestions(draft.view, deployed);
+  const lines = [
+    ...checkDirectoriesOf(draft.view, deployed, reports),
+    ...deployed.flatMap((service) => coveredVolumeWarnings(view, service)),
+    ...downNodeWarnings,
+    ...suggestions,
+  ];
+  for (const line of lines) draft.warnings.push(`Warning: ${line}`);
+  for (const service of deployed) {
+    const why = unmatchedText(draft.view, service);
+    if (why) draft.warnings.push(`Warning: ${service.spec.Name} runs on no node. ${why}`);
+  }
+}
 
 /** Decides a release as a dry run: it ignores the queue, and commits nothing. */
 export const releaseCheck: Command = command(
@@ -224,22 +238,27 @@ export const releaseWait: Command = command(
   'release.wait',
   releaseOperations['release.wait'].request,
   (view, { now }, { id: stack, key: given }) => {
-    const [key = '', newest] = [shortText(given), releasesOf(view, stack).at(-1)];
-    const known = queueOf(view, stack, now);
-    const own = known.find((one) => one.key === key);
-    if (!own && known.length >= queueLimits.most)
+    const key = shortText(given) ?? '';
+    // The queue is stored on the stack's newest release.
+    const newest = releasesOf(view, stack).at(-1);
+    const queueBefore = queueOf(view, stack, now);
+    const oldPlace = queueBefore.find((one) => one.key === key);
+    if (!oldPlace && queueBefore.length >= queueLimits.most)
       throw daemonFault(
         'FailedPrecondition',
         `${queueLimits.most} deploys of ${stack} are waiting`,
       );
     const ahead = waitersBefore(view, stack, key, now).length;
-    const place = { key, until: now + queueLimits.ms };
-    const queue = own ? known.with(known.indexOf(own), place) : [...known, place];
-    const isFresh = own && own.until - now > (queueLimits.ms * 2) / 3;
-    const holder = blockingReleaseOf(view, stack, now);
+    const newPlace = { key, until: now + queueLimits.ms };
+    const queue = oldPlace
+      ? queueBefore.with(queueBefore.indexOf(oldPlace), newPlace)
+      : [...queueBefore, newPlace];
+    const wasJustRenewed = oldPlace && oldPlace.until - now > (queueLimits.ms * 2) / 3;
+    const blocking = blockingReleaseOf(view, stack, now);
+    const blockedBy = blocking && { release: blocking.number, author: authorOf(blocking) };
     return {
-      changes: newest && !isFresh ? [patchOf('release', newest.id, { queue })] : [],
-      result: { ahead, ...(holder && { release: holder.number, author: authorOf(holder) }) },
+      changes: newest && !wasJustRenewed ? [patchOf('release', newest.id, { queue })] : [],
+      result: { ahead, ...blockedBy },
     };
   },
 );
@@ -297,25 +316,22 @@ export function rollbackOf(
   to: number | undefined,
   fetched?: string,
 ) {
-  const [draft, current] = [new Draft(view, ctx), currentOf(view, stack)];
-  const last = releasesOf(view, stack).at(-1);
-  // The last deploy has changed nothing if it was never applied, or if it repeated the current release and only lacked nodes.
-  // A rollback without a number then leaves a healthy stack as it is (see `emptyRollback`).
-  const lastDeployChangedNothing =
-    last &&
-    last.restores === undefined &&
-    (last.isUnapplied || isStrandedRepeat(view, last, ctx.now));
+  const draft = new Draft(view, ctx);
+  const current = currentOf(view, stack);
+  const newest = releasesOf(view, stack).at(-1);
+  const lastDeployChangedNothing = newest && isDeployWithoutEffect(view, newest, ctx.now);
   const mayStay =
     to === undefined && lastDeployChangedNothing && servicesOf(view, stack).length > 0;
   if (mayStay && current && !isFaulty(view, current, ctx.now))
-    return emptyRollback(draft, current, last);
-  // the recorded drift may push the oldest release out of the history
-  const known = historyOf(view, stack).find(({ number }) => number === to);
-  const recorded = recordDrift(draft, stack);
+    return emptyRollback(draft, current, newest);
+
+  // The requested release is looked up first, because recording the drift may push it out of the history.
+  const requested = historyOf(view, stack).find(({ number }) => number === to);
+  const driftReleases = recordDrift(draft, stack);
   const target =
     to === undefined
-      ? current && defaultTargetOf(draft, current, recorded)
-      : (known ?? requireRelease(draft.view, stack, to));
+      ? current && defaultTargetOf(draft, current, driftReleases)
+      : (requested ?? requireRelease(draft.view, stack, to));
   if (target === undefined)
     throw daemonFault(
       'FailedPrecondition',
@@ -344,10 +360,18 @@ export function rollbackOf(
     draft.warnings.push(
       `release ${current.number} has failed only for services that it did not change; this rollback undoes the changes that it kept`,
     );
-  for (const { number, loop } of historyOf(draft.view, stack))
-    if (loop && (number === target.number || (to === undefined && number > target.number)))
+  for (const { number, loop } of historyOf(draft.view, stack)) {
+    const isSkippedByDefault = to === undefined && number > target.number;
+    if (loop && (number === target.number || isSkippedByDefault))
       draft.warnings.push(`in release ${number}, ${loop.service} has entered a restart loop`);
+  }
   return { target, draft, steps, content: contentOf(draft.view, stack), isEmpty: false };
+}
+
+/** Reports whether the release is a deploy that was never applied, or that repeated the current release and failed for lack of nodes. */
+function isDeployWithoutEffect(view: View, release: Release, now: number): boolean {
+  if (release.restores !== undefined) return false;
+  return release.isUnapplied === true || isStrandedRepeat(view, release, now);
 }
 
 /** Begins a release that restores the release `to`, by default the last one that ran well. */
@@ -355,8 +379,8 @@ export const releaseRollback: Command = command(
   'release.rollback',
   { ...releaseOperations['release.rollback'].request, via: field.text, fetched: field.text },
   (view, ctx, body) => {
-    const known = responseToRepeat(view, body);
-    if (known) return known;
+    const retryResponse = responseToRetry(view, body);
+    if (retryResponse) return retryResponse;
     const { target, draft, steps, content, isEmpty } = rollbackOf(
       view,
       ctx,
@@ -364,7 +388,8 @@ export const releaseRollback: Command = command(
       body.to,
       body.fetched,
     );
-    const pruned = (isEmpty && unfinishedOf(view, body.id)?.work?.pruned) || [];
+    // An empty rollback takes over the services that the unfinished release was about to remove.
+    const pruned = isEmpty ? (unfinishedOf(view, body.id)?.work?.pruned ?? []) : [];
     const unchanged = unchangedIn(view, body.id, [content], ctx.now);
     const work = { isDetached: body.detach === true, pruned, created: [], unchanged };
     const isRepeat = (isEmpty && isGood(target)) || undefined;
@@ -375,11 +400,6 @@ export const releaseRollback: Command = command(
       ...compact({ commit: target.commit, isRepeat }),
     };
     const given = isEmpty ? { ...body, ignoreImages: true } : body;
-    return beginRelease(view, given, {
-      command: 'release.rollback',
-      draft,
-      own: releaseFields,
-      steps,
-    });
+    return beginRelease(view, given, { command: 'release.rollback', draft, releaseFields, steps });
   },
 );

@@ -25,31 +25,36 @@ export function claimRoutes(
   spec: ServiceSpec,
   before?: Service,
 ): Pick<Service, 'lateClaims'> {
-  const [own, old] = [claimsOf(view, spec), before ? claimsOf(view, before.spec) : []];
+  const newClaims = claimsOf(view, spec);
+  const oldClaims = before ? claimsOf(view, before.spec) : [];
   const lateClaims = (before?.lateClaims ?? []).filter(({ route }) =>
-    own.some(({ key }) => key === route),
+    newClaims.some(({ key }) => key === route),
   );
-  if (own.some(({ options }) => options.isSticky) && isCounted(spec))
+  if (newClaims.some(({ options }) => options.isSticky) && isCounted(spec))
     throw invalid(
       `label ${httpLabels.sticky} is not supported with scaling on connections or to zero`,
     );
-  if (own.length > 0 && !sameData(own, old)) {
-    const all = routesOf(view);
-    checkRoutePermissions(view, sender, { own, old }, all);
-    for (const claim of own) {
-      const previous = old.find(({ key }) => key === claim.key);
-      const others = (all.get(claim.host) ?? []).filter(({ service }) => service.id !== before?.id);
+  if (newClaims.length > 0 && !sameData(newClaims, oldClaims)) {
+    const routesByHost = routesOf(view);
+    checkRoutePermissions(view, sender, { own: newClaims, old: oldClaims }, routesByHost);
+    for (const claim of newClaims) {
+      const previous = oldClaims.find(({ key }) => key === claim.key);
+      const routesOfHost = routesByHost.get(claim.host) ?? [];
+      const foreignRoutes = routesOfHost.filter(({ service }) => service.id !== before?.id);
       checkSecrets(view, spec, claim, previous);
-      const isLate = previous === undefined && isTakenInStack(spec, claim, others);
-      if (isLate) lateClaims.push({ route: claim.key, at: now });
-      checkCertificate(spec, claim, own, others);
+      if (previous === undefined) {
+        const rivals = foreignRoutes.filter(({ path }) => path === claim.path);
+        requireRivalsInStack(spec, claim, rivals);
+        if (rivals.length > 0) lateClaims.push({ route: claim.key, at: now });
+      }
+      checkCertificate(spec, claim, newClaims, foreignRoutes);
     }
-    const count = [...all.values()].flat().length - old.length + own.length;
-    if (count > limits.routesMax)
+    const countBefore = [...routesByHost.values()].flat().length;
+    if (countBefore - oldClaims.length + newClaims.length > limits.routesMax)
       throw new Fault('ResourceExhausted', `a swarm can have at most ${limits.routesMax} routes`);
   }
   // A service that had the field gets it even if it is empty, so that its old claims are cleared.
-  return (before?.lateClaims ?? lateClaims.length > 0) ? { lateClaims } : {};
+  return before?.lateClaims || lateClaims.length > 0 ? { lateClaims } : {};
 }
 
 function checkSecrets(
@@ -69,15 +74,14 @@ function checkSecrets(
 const isOfStack = ({ Labels }: ServiceSpec, { service }: Route): boolean =>
   stackOf(Labels) !== undefined && stackOf(Labels) === stackOf(service.spec.Labels);
 
-/** Reports whether another service of the same stack has the route. Throws if a service outside the stack has it. */
-function isTakenInStack(
+/** Throws if a service outside the stack has the claimed route. `rivals` are other services' routes with the same hostname and path. */
+function requireRivalsInStack(
   spec: ServiceSpec,
   { host, path }: Claim,
-  others: readonly Route[],
-): boolean {
-  const rivals = others.filter((other) => other.path === path);
-  const outsider = rivals.find((other) => !isOfStack(spec, other));
-  if (outsider === undefined) return rivals.length > 0;
+  rivals: readonly Route[],
+): void {
+  const outsider = rivals.find((rival) => !isOfStack(spec, rival));
+  if (outsider === undefined) return;
   throw new Fault(
     'AlreadyExists',
     `route ${host}${path} is already in use by service ${outsider.service.spec.Name}; choose another ${httpLabels.host} or ${httpLabels.path}`,

@@ -68,6 +68,13 @@ import { claimRoutes } from './route-claims.ts';
 import { checkConnections, networkIdOf } from './service-networks.ts';
 import { routeWarnings, withProxyNetwork } from './service-routes.ts';
 
+/*
+ * The commands for services. A create or an update takes the same steps:
+ * 1. Convert Docker's JSON to the canonical spec, and add the proxy's network, the registry credential and the pinned local images.
+ * 2. Check the spec. The order of the checks decides which error the user sees.
+ * 3. Return one change of the service, with warnings. The service's reconciler creates and stops the tasks afterwards.
+ */
+
 /** Throws for an invalid value of one of natswarm's labels. The parsers among these functions throw, too. */
 function checkLabelValues(view: View, spec: ServiceSpec, before?: ServiceSpec): void {
   checkOutageLabel(spec.Labels);
@@ -276,18 +283,17 @@ export function recreateService(
   checkConnections(view, spec, undefined);
   checkDependencies(view, spec);
   checkClientLabel(view, spec);
-  // newer than the version of any task that is still stopping
+  // The spec version must be newer than that of any task that is still stopping.
   const specVersion = Math.max(
     view.index,
     ...[...view.tasksOfService(id)].map((task) => task.specVersion + 1),
   );
-  const own = {
-    ...claimRoutes(view, ctx, spec),
-    ...(isJob({ spec })
-      ? { runVersion: 0 }
-      : { previousSpec: spec, updateStatus: requestedRollback(ctx.now) }),
-  };
-  return { op: 'put', kind: 'service', object: { id, spec, specVersion, ...own } };
+  const claims = claimRoutes(view, ctx, spec);
+  const rolloutFields = isJob({ spec })
+    ? { runVersion: 0 }
+    : { previousSpec: spec, updateStatus: requestedRollback(ctx.now) };
+  const object = { id, spec, specVersion, ...claims, ...rolloutFields };
+  return { op: 'put', kind: 'service', object };
 }
 
 /**
@@ -312,32 +318,24 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     );
     const spec = adjust(withLocalImages(withCredential, service.spec, body.images));
     const rollback = isRollback(body);
-    checkServiceSpec(spec, service.spec);
-    checkServiceLabelNames(spec, service.spec, service.previousSpec);
-    checkJob(view, spec, service.jobDigest !== undefined);
-    checkDispatchedUpdate(service, spec);
-    checkConnections(view, spec, service);
-    const claims = claimRoutes(view, ctx, spec, service);
-    checkDependencies(view, spec);
-    checkLabelValues(view, spec, service.spec);
-    checkSchedule(spec, ctx.now, ctx.nextRun);
-    checkUpdateWindows(spec, ctx.now, ctx.nextRun);
-    checkVolumeSettings(view, ctx, spec, service.spec);
-    checkFixed(service, spec);
+    const claims = checkUpdatedSpec(view, ctx, service, spec);
     if (!rollback && !body.byRelease) refuseForeignVolumes(view, { ...service, spec });
-    const next = rollback
+    const nextFields = rollback
       ? rolledBack(view, service, spec, ctx)
       : { ...updatedTo(service, spec), ...claims };
     checkSpecVersion(service, body.version);
-    // A change of only the replica count leaves an unfinished update as it is. `scaled` has the fields for that case only.
-    const ofScale = isScale(service, spec, body)
+
+    // A change of only the replica count leaves an unfinished update as it is. `scaleFields` is defined in that case only.
+    const duringUpdate = isScale(service, spec, body)
       ? scaledDuringUpdate(view, service, spec, ctx.now)
       : undefined;
-    const scaled = rollback ? undefined : (ofScale ?? scaledDuringRollout(service, spec));
-    const change: Change = scaled
-      ? { op: 'patch', kind: 'service', id, fields: withChangeTime(service, scaled, ctx.now) }
-      : withFields(service, next, ctx.now);
-    const updated = { ...service, spec: next.spec ?? spec };
+    const scaleFields = rollback ? undefined : (duringUpdate ?? scaledDuringRollout(service, spec));
+    const change: Change = scaleFields
+      ? { op: 'patch', kind: 'service', id, fields: withChangeTime(service, scaleFields, ctx.now) }
+      : withFields(service, nextFields, ctx.now);
+
+    // After a rollback, the service has its previous spec instead of the sent one.
+    const updated = { ...service, spec: nextFields.spec ?? spec };
     requireDataInReach(view, updated);
     if (!rollback) requireOneDatabase(view, { ...service, spec });
     const warnings = warningsOf(view, { ...service, spec }, [
@@ -347,6 +345,28 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     ]);
     return { changes: [change], result: { warnings } };
   });
+
+/** Throws if the service may not get this spec. Returns the fields that record the proxy routes for which it has to wait. */
+function checkUpdatedSpec(
+  view: View,
+  ctx: CommandContext,
+  service: Service,
+  spec: ServiceSpec,
+): Pick<Service, 'lateClaims'> {
+  checkServiceSpec(spec, service.spec);
+  checkServiceLabelNames(spec, service.spec, service.previousSpec);
+  checkJob(view, spec, service.jobDigest !== undefined);
+  checkDispatchedUpdate(service, spec);
+  checkConnections(view, spec, service);
+  const claims = claimRoutes(view, ctx, spec, service);
+  checkDependencies(view, spec);
+  checkLabelValues(view, spec, service.spec);
+  checkSchedule(spec, ctx.now, ctx.nextRun);
+  checkUpdateWindows(spec, ctx.now, ctx.nextRun);
+  checkVolumeSettings(view, ctx, spec, service.spec);
+  checkFixed(service, spec);
+  return claims;
+}
 
 /** Updates a service, or rolls it back to its previous spec. */
 export const serviceUpdate: Command = serviceUpdateWith((spec) => spec);

@@ -63,9 +63,11 @@ const kindOf = (type: string): string => type.split('.')[1] ?? '';
 
 /** Returns an error if the filter combines `services` or `stacks` with a type of event that never belongs to one. */
 function mismatchIn({ types = [], services, stacks }: EventFilter): string | undefined {
-  const kinds = services ? ['service', 'task'] : stacks && scopedKinds;
-  const type = kinds && types.find((one) => one !== gap && !kinds.includes(kindOf(one)));
-  return type && `no event of the type ${type} matches "${services ? 'services' : 'stacks'}"`;
+  if (!services && !stacks) return undefined;
+  const listName = services ? 'services' : 'stacks';
+  const possibleKinds = services ? ['service', 'task'] : scopedKinds;
+  const type = types.find((one) => one !== gap && !possibleKinds.includes(kindOf(one)));
+  return type && `no event of the type ${type} matches "${listName}"`;
 }
 
 /**
@@ -80,15 +82,18 @@ export function forbiddenEventsError(
   const kinds = permitted.flatMap(({ kind, stack, name }) =>
     stack === '*' && name === '*' ? kind : scopedKinds,
   );
-  const type = types.find(
-    (one) => one !== gap && !kinds.some((kind) => kind === '*' || kind === kindOf(one)),
+  const permitsType = (type: string): boolean =>
+    type === gap || kinds.some((kind) => kind === '*' || kind === kindOf(type));
+  const permitsService = (service: string): boolean =>
+    permitted.some(({ name }) => name === '*' || name === service);
+  const permitsStack = (wanted: string): boolean =>
+    permitted.some(({ name, stack }) => name === '*' && (stack === '*' || stack === wanted));
+
+  const forbiddenType = types.find((type) => !permitsType(type));
+  const forbiddenName =
+    services.find((name) => !permitsService(name)) ?? stacks.find((name) => !permitsStack(name));
+  const forbidden = forbiddenType ?? (forbiddenName && `the events of ${forbiddenName}`);
+  return (
+    forbidden && `this client may not receive ${forbidden}: it needs a permission such as "read"`
   );
-  const service = services.find(
-    (one) => !permitted.some(({ name }) => name === '*' || name === one),
-  );
-  const stack = stacks.find(
-    (one) => !permitted.some((own) => own.name === '*' && (own.stack === '*' || own.stack === one)),
-  );
-  const part = type ?? ((service ?? stack) && `the events of ${service ?? stack}`);
-  return part && `this client may not receive ${part}: it needs a permission such as "read"`;
 }

@@ -80,43 +80,68 @@ function unknownFields(
   given: Given,
   inQuery: readonly string[],
 ): readonly string[] {
-  const { request, ignoresUnknown, effect, needsOneOf = [], http } = definition;
+  const { request, ignoresUnknown, effect } = definition;
   const fields = Object.keys(request).map((field) => nameOn(transport, definition, field));
-  const warnings: string[] = [];
   const isLenient = ignoresUnknown === 'everywhere' || ignoresUnknown === transport;
-  const isSet = (field: string): boolean => given[field] !== undefined;
-  // The fields that an unknown name may have meant: those that are not set, unless one of their alternatives (`needsOneOf`) is.
-  const unsetFields = fields.filter(
-    (field) => !isSet(field) && !(needsOneOf.includes(field) && needsOneOf.some(isSet)),
-  );
-  // the SDK sends a key with every request
-  const known = transport === 'bus' ? [...fields, 'idempotencyKey'] : fields;
-  // If one field is the whole HTTP body, a client may put another field inside it by mistake. Only that field's name is reported there.
-  const keysInBodyField = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
-  const unknownKeys = [
-    ...Object.keys(given).flatMap((key) => (known.includes(key) ? [] : { key, place: '' })),
+  const isDestructive = effect === 'destroy';
+  const unsetFields = unsetAmong(fields, definition, given);
+  // On the bus, the SDK sends an idempotency key with every request.
+  const accepted = transport === 'bus' ? [...fields, 'idempotencyKey'] : fields;
+  const unknownKeys: readonly UnknownKey[] = [
+    ...Object.keys(given).flatMap((key) => (accepted.includes(key) ? [] : { key, place: '' })),
     ...inQuery.map((key) => ({ key, place: ' in the query' })),
-    ...keysInBodyField.flatMap((key) =>
-      nearest(key, unsetFields, 0) ? { key, place: ` in the ${http?.body}` } : [],
-    ),
+    ...misplacedInBody(definition, given, unsetFields),
   ];
   // A destructive operation checks every unknown field, because any of them may be a typo.
-  for (const { key, place } of unknownKeys.slice(
-    0,
-    effect === 'destroy' ? undefined : warningsMax,
-  )) {
+  const checkedKeys = isDestructive ? unknownKeys : unknownKeys.slice(0, warningsMax);
+
+  const warnings: string[] = [];
+  for (const { key, place } of checkedKeys) {
     const unknown = key.slice(0, nameLengthMax);
     const suggested = suggestField(unknown, unsetFields);
     const hint = suggested && `; did you mean "${suggested}"${place && ', outside it'}?`;
-    // without the misspelt field, the operation could hit other data than the client means
-    if (!isLenient || (suggested !== undefined && effect === 'destroy'))
+    // Without the misspelt field, the operation could destroy other data than the client means.
+    const isDangerousTypo = isDestructive && suggested !== undefined;
+    if (!isLenient || isDangerousTypo) {
+      const advice = hint ?? `; its fields are: ${fields.join(', ') || 'none'}`;
       throw daemonFault(
         'InvalidArgument',
-        `${name} has no field ${quote(unknown)}${place}${hint ?? `; its fields are: ${fields.join(', ') || 'none'}`}`,
+        `${name} has no field ${quote(unknown)}${place}${advice}`,
       );
+    }
     warnings.push(`the unknown field ${quote(unknown)}${place} was ignored${hint ?? ''}`);
   }
   return warnings.slice(0, warningsMax);
+}
+
+interface UnknownKey {
+  readonly key: string;
+  /** Where the client has put it, as a phrase for messages. It is empty for the top level of the request. */
+  readonly place: string;
+}
+
+/** Returns the fields that an unknown name may have meant: those that are not set, unless one of their alternatives is. */
+function unsetAmong(
+  fields: readonly string[],
+  { needsOneOf = [] }: Definition,
+  given: Given,
+): readonly string[] {
+  const isSet = (field: string): boolean => given[field] !== undefined;
+  const isAlternativeSet = (field: string): boolean =>
+    needsOneOf.includes(field) && needsOneOf.some(isSet);
+  return fields.filter((field) => !isSet(field) && !isAlternativeSet(field));
+}
+
+/** Finds request fields that a client has put inside the field that is the whole HTTP body, such as `noRoll` inside `spec`. */
+function misplacedInBody(
+  { http }: Definition,
+  given: Given,
+  unsetFields: readonly string[],
+): readonly UnknownKey[] {
+  const keys = Object.keys(plainFields(given[http?.body ?? '']) ?? {});
+  return keys
+    .filter((key) => nearest(key, unsetFields, 0))
+    .map((key) => ({ key, place: ` in the ${http?.body}` }));
 }
 
 /** Finds the field that an unknown name probably means: with another case, one typo or a suffix, such as `Node` or `snapshotId`. */

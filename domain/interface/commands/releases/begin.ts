@@ -38,7 +38,7 @@ export interface Decided {
   /** The draft with the changes to the stack's objects. */
   readonly draft: Draft;
   /** The fields of the new release's record. */
-  readonly own: OwnFields;
+  readonly releaseFields: OwnFields;
   readonly steps: readonly string[];
 }
 
@@ -80,7 +80,7 @@ const imagesToFetch = (
 ];
 
 /**
- * Returns the decision that adds the release. `draft` has the changes to the stack, and `own` the fields of the release's record, in which
+ * Returns the decision that adds the release. `draft` has the changes to the stack. In `releaseFields`,
  * `restores` marks a rollback and `isRepeat` a release that changes nothing. The cases, in order:
  * - The request is being decided again after its images were fetched: the waiting release and the stack's changes are applied.
  * - The API has reported an unavailable image: a failed release is recorded, and the stack stays as it is.
@@ -90,7 +90,7 @@ const imagesToFetch = (
 export function beginRelease(
   view: View,
   given: Submitter,
-  { command, draft, own, steps }: Decided,
+  { command, draft, releaseFields, steps }: Decided,
 ): Decision {
   const { ctx } = draft;
   const { timeoutMs = defaultTimeoutMs } = given;
@@ -104,50 +104,56 @@ export function beginRelease(
   const unfinished = unfinishedOf(view, given.id);
   if (unfinished) draft.apply(endRelease(unfinished, 'replaced', ctx.now));
 
-  const needsImages = !own.isRepeat && !given.ignoreImages;
+  const { content, isRepeat, restores, work } = releaseFields;
+  const needsImages = !isRepeat && !given.ignoreImages;
   // Images from a registry that this release itself starts cannot be fetched in advance.
-  const ownRegistries = needsImages ? ownRegistriesOf(view, draft.view, own.content) : [];
-  const work = own.work && { work: { ...own.work, timeoutMs } };
-  const fields = { ...own, ...work, deadline, ...(ownRegistries.length > 0 && { ownRegistries }) };
+  const ownRegistries = needsImages ? ownRegistriesOf(view, draft.view, content) : [];
+  const appliedFields = {
+    ...releaseFields,
+    ...(work && { work: { ...work, timeoutMs } }),
+    deadline,
+    ...(ownRegistries.length > 0 && { ownRegistries }),
+  };
 
-  // This is the second decision of a request, after the fetch: the waiting release is applied instead of adding another.
+  // Case 1: this is the second decision of a request, after the fetch. The waiting release is applied instead of adding another.
   const fetched = view.get('release', given.fetched);
   if (fetched) {
-    const applied = { isUnapplied: undefined, fetch: undefined, request: undefined };
-    draft.apply(patchOf('release', fetched.id, { ...fields, ...applied }));
+    const endOfFetch = { isUnapplied: undefined, fetch: undefined, request: undefined };
+    draft.apply(patchOf('release', fetched.id, { ...appliedFields, ...endOfFetch }));
     draft.apply(...trimHistory(draft.view, given.id));
     return { changes: draft.changes, result: resultOf(fetched) };
   }
 
+  // Case 2: an image is unavailable. The failure is recorded, so that the rollback of `deploy || rollback` changes nothing.
   const errors = imageErrorsOf(given);
   if (errors.length > 0) {
-    // The failure is recorded, so that the rollback of `deploy || rollback` changes nothing.
     const refused = new Draft(view, ctx);
     refused.apply(...historyChanges);
-    const failed = addAndPassQueue(refused, given, unappliedFields(own));
+    const failed = addAndPassQueue(refused, given, unappliedFields(releaseFields));
     refused.apply(...failUnapplied(failed, failureOf('could not get the image', errors), ctx.now));
     return { changes: refused.changes, result: resultOf(failed) };
   }
 
-  const release = addAndPassQueue(draft, given, fields);
-  // For each changed image, the nodes that should fetch it before the stack changes.
-  const likelyNodes = (needsImages ? imagesToFetch(view, given.id, own, ctx.now) : []).filter(
+  // Case 3: the release is applied at once. `likelyNodes` has, for each changed image, the nodes that should fetch it first.
+  const release = addAndPassQueue(draft, given, appliedFields);
+  const changedImages = needsImages ? imagesToFetch(view, given.id, releaseFields, ctx.now) : [];
+  const likelyNodes = changedImages.filter(
     ({ serviceId }) => !ownRegistries.some((one) => one.serviceId === serviceId),
   );
   if (likelyNodes.length === 0 || !surelyFits(draft.changes))
     return { changes: draft.changes, result: resultOf(release) };
 
-  // Images are fetched first, so the draft was only a dry run. The history and the request are stored, to decide it again later.
+  // Case 4: images are fetched first, so the draft was only a dry run. The history and the request are stored, to decide it again later.
   const waiting = new Draft(view, ctx);
   waiting.apply(...historyChanges);
-  const isFirst = !own.content.services.some(({ id }) => view.service(id));
+  const isFirst = !content.services.some(({ id }) => view.service(id));
   const unapplied = addAndPassQueue(waiting, given, {
-    ...unappliedFields(own),
+    ...unappliedFields(releaseFields),
     likelyNodes,
     fetch: { until: deadline, progress: [], ...(isFirst && { isFirst }) },
     request: {
       command,
-      json: JSON.stringify({ ...given, to: own.restores, by: ctx.sender }),
+      json: JSON.stringify({ ...given, to: restores, by: ctx.sender }),
       baseline: baselineOf(view, draft.view, given.id),
     },
   });

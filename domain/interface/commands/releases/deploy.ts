@@ -85,6 +85,12 @@ function withRouteAdvice(write: () => void): void {
   }
 }
 
+/** Runs the steps, retrying refused ones while others succeed. Throws the first refusal that remains. */
+function runAll(steps: readonly Step[]): void {
+  const [refusal] = inAnyOrder(steps);
+  if (refusal) throw refusal;
+}
+
 /** Writes a submitted stack into a draft. Throws the first refusal. */
 export class Deploy {
   /** The progress lines, worded as by `docker stack deploy`. */
@@ -101,51 +107,53 @@ export class Deploy {
 
   /**
    * Performs the whole deploy on the draft: it writes networks, secrets and configs, then prunes services, and then writes services.
-   * `inAnyOrder` retries refused steps while others succeed, because one service may need a port that another service gives up.
+   * Refused steps are retried while others succeed, because one service may need a port that another service gives up.
    * @param stopped The IDs of the services that a replaced release was pruning.
    */
   constructor(draft: Draft, given: Submission, stopped: readonly string[]) {
-    const { id, apiVersion = '', networks = [], secrets = [], configs = [], services } = given;
-    [this.#draft, this.#stack, this.#apiVersion] = [draft, id, apiVersion];
+    const { id: stack, apiVersion = '', services } = given;
+    this.#draft = draft;
+    this.#stack = stack;
+    this.#apiVersion = apiVersion;
     this.#interim = new Interim(draft.view, given.fetched);
     const names = new Set(services.map(({ spec }) => nameIn(spec)));
     if (names.size < services.length) throw invalid('two services have the same name');
-    const run = (all: readonly Step[]): void => {
-      const [refusal] = inAnyOrder(all);
-      if (refusal) throw refusal;
-    };
-    run([
-      ...networks.map((spec) => ({ name: nameIn(spec), run: () => this.#network(spec) })),
-      ...secrets.map((spec) => ({
-        name: nameIn(spec),
-        run: () => this.#secretOrConfig('secret', spec),
-      })),
-      ...configs.map((spec) => ({
-        name: nameIn(spec),
-        run: () => this.#secretOrConfig('config', spec),
-      })),
-    ]);
-    for (const service of servicesOf(draft.view, id))
-      if (!names.has(service.spec.Name) && (given.prune || stopped.includes(service.id)))
+    this.#writeNetworksAndFiles(given);
+    for (const service of servicesOf(draft.view, stack)) {
+      const isOmitted = !names.has(service.spec.Name);
+      if (isOmitted && (given.prune || stopped.includes(service.id)))
         this.#prune(service, given.rollbackOnFailure === true);
-    // A service's label may name a job that runs before its update. The sort puts those jobs first.
-    const precedingJobs = services.map(({ spec }) => `${id}_${jobBefore(labelsIn(spec))}`);
+    }
+    this.#writeServices(services);
+  }
+
+  #writeNetworksAndFiles({ networks = [], secrets = [], configs = [] }: Submission): void {
+    const stepsFor = (specs: readonly object[], write: (spec: object) => void): readonly Step[] =>
+      specs.map((spec) => ({ name: nameIn(spec), run: () => write(spec) }));
+    runAll([
+      ...stepsFor(networks, (spec) => this.#network(spec)),
+      ...stepsFor(secrets, (spec) => this.#secretOrConfig('secret', spec)),
+      ...stepsFor(configs, (spec) => this.#secretOrConfig('config', spec)),
+    ]);
+  }
+
+  #writeServices(services: Submission['services']): void {
+    // A service's label may name a job that runs before its update. Those jobs are written first.
+    const precedingJobs = services.map(({ spec }) => `${this.#stack}_${jobBefore(labelsIn(spec))}`);
+    const priorityOf = ({ name }: Step): number => (precedingJobs.includes(name) ? 1 : 0);
     const steps = services
       .filter(({ spec }) => !this.#interim.keepsService(nameIn(spec)))
       .map((one) => ({
         name: nameIn(one.spec),
         run: () => withRouteAdvice(() => this.#service(one)),
       }))
-      .sort(
-        (a, b) => Number(precedingJobs.includes(b.name)) - Number(precedingJobs.includes(a.name)),
-      );
-    run(steps);
-    checkRoutes(
-      draft.view,
-      steps.map(({ name }) => name),
-    );
+      .sort((a, b) => priorityOf(b) - priorityOf(a));
+    runAll(steps);
+    const writtenNames = steps.map(({ name }) => name);
+    checkRoutes(this.#draft.view, writtenNames);
   }
 
+  /** Returns the body of a command for this spec, with the stack's label added. */
   #body(given: object): { readonly spec: Fields; readonly apiVersion: string } {
     const Labels = { ...fieldsOf(fieldsOf(given)['Labels']), [stackLabel]: this.#stack };
     return { spec: { ...given, Labels }, apiVersion: this.#apiVersion };
@@ -195,11 +203,13 @@ export class Deploy {
     const draft = this.#draft;
     if (this.#interim.keepsService(service.spec.Name)) return;
     this.steps.push(`Removing service ${service.spec.Name}`);
-    if (mayReturn) this.pruned.push(service.id);
-    else draft.run(serviceRemove, { id: service.id });
-    // an update would run a job
-    if (mayReturn && !isJob(service))
-      draft.apply(withSpec(service, suspended(service.spec), draft.ctx.now));
+    if (!mayReturn) {
+      draft.run(serviceRemove, { id: service.id });
+      return;
+    }
+    this.pruned.push(service.id);
+    // A job is not suspended, because any update would run it again.
+    if (!isJob(service)) draft.apply(withSpec(service, suspended(service.spec), draft.ctx.now));
   }
 
   #service(given: Submission['services'][number]): void {
@@ -217,7 +227,7 @@ export class Deploy {
         byRelease: true,
       });
     else draft.run(serviceCreate, { ...body, byRelease: true });
-    // the same spec still runs a job again, and resumes a paused update
+    // The spec alone does not show a change: a deploy of the same spec still runs a job again, and resumes a paused update.
     const updateFingerprint = (one?: Service): unknown =>
       one && [one.spec, isJob(one) ? jobRunOf(one) : isPaused(one)];
     const isSame = sameData(

@@ -28,17 +28,20 @@ export type OwnFields = Pick<Release, 'content'> & Partial<Unstored<'release'>>;
 
 /** Adds a release to the draft. A deploy that changes nothing (`isRepeat`) reuses the last release's number. */
 export function addRelease(draft: Draft, stack: string, own: OwnFields): Release {
-  const { number: last = 0, id: newest, removedAt } = historyOf(draft.view, stack).at(-1) ?? {};
-  const number = own.isRepeat
-    ? last
-    : (numberedReleasesOf(draft.view, stack).at(-1)?.number ?? 0) + 1;
-  if (newest && removedAt) draft.apply(patchOf('release', newest, { removedAt: undefined }));
+  const lastApplied = historyOf(draft.view, stack).at(-1);
+  const number = own.isRepeat ? (lastApplied?.number ?? 0) : nextNumber(draft.view, stack);
+  // `removedAt` marks the history of a removed stack for expiry. The new release brings the stack back.
+  if (lastApplied?.removedAt)
+    draft.apply(patchOf('release', lastApplied.id, { removedAt: undefined }));
   const id = draft.ctx.newId();
-  const first = { id, stack, number, outcome: 'running' } as const;
-  draft.apply({ op: 'put', kind: 'release', object: compact({ ...first, ...own }) });
+  const defaults = { id, stack, number, outcome: 'running' } as const;
+  draft.apply({ op: 'put', kind: 'release', object: compact({ ...defaults, ...own }) });
   draft.apply(...trimHistory(draft.view, stack));
   return draft.view.get('release', id) as Release;
 }
+
+const nextNumber = (view: View, stack: string): number =>
+  (numberedReleasesOf(view, stack).at(-1)?.number ?? 0) + 1;
 
 /** Begins the stack's history with a release that records what currently runs. */
 export function recordFirst(draft: Draft, stack: string, content: StackContent): void {
@@ -61,17 +64,19 @@ const leftoverMs = 3_600_000;
  */
 function isLeftover(view: View, release: Release, content: StackContent): boolean {
   const { failure, stack } = release;
-  const earlier = historyOf(view, stack).findLast(isGood)?.content;
-  const good = earlier ?? release.content;
+  const lastGood = historyOf(view, stack).findLast(isGood)?.content;
+  const baseline = lastGood ?? release.content;
   // Returns how one service differs between two contents of the stack, or undefined if it does not.
   const serviceDifference = (from: StackContent, to: StackContent, name: string) =>
     driftedIn(from, to).find((one) => one.name === name);
   return (failure?.services ?? []).some(({ name }) => {
-    const byRelease = serviceDifference(good, release.content, name);
-    if (earlier && !byRelease) return false;
-    const fromGood = serviceDifference(good, content, name);
-    const hasOldImage = byRelease?.hasOtherImage && !fromGood?.hasOtherImage;
-    return !serviceDifference(release.content, content, name) || !fromGood || hasOldImage;
+    const changeByRelease = serviceDifference(baseline, release.content, name);
+    if (lastGood && !changeByRelease) return false;
+    const changeSinceGood = serviceDifference(baseline, content, name);
+    const isStillAsDeployed = !serviceDifference(release.content, content, name);
+    const isBackAtGoodVersion = !changeSinceGood;
+    const hasGoodImageAgain = changeByRelease?.hasOtherImage && !changeSinceGood?.hasOtherImage;
+    return isStillAsDeployed || isBackAtGoodVersion || hasGoodImageAgain;
   });
 }
 
@@ -94,26 +99,41 @@ export function recordDrift(draft: Draft, stack: string): readonly Release[] {
   // `drifts` are earlier snapshots of the drifted stack that ran well, oldest first. They are taken off the release here.
   const { drifts = [] } = current;
   if (current.drifts) draft.apply(patchOf('release', current.id, { drifts: undefined }));
-  const isSame = !hasDrifted(current.content, present);
+  const matchesRelease = !hasDrifted(current.content, present);
   // `loop` names a service that entered a restart loop after the release had succeeded. It is updated only if the release still runs.
-  const loop = isSame ? loopMarkOf(view, current, ctx.now, true) : current.loop;
+  const isSuperseded = true;
+  const loop = matchesRelease ? loopMarkOf(view, current, ctx.now, isSuperseded) : current.loop;
   if (loop !== current.loop) draft.apply(patchOf('release', current.id, { loop }));
-  const presentRunsWell =
-    (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release &&
-    !mayStillLoop(view, current, present, ctx.now);
-  if (presentRunsWell && isSame && isGood(current) && !loop) return [];
+
+  const hasRunLongEnough = (ranForMs(view, stack, ctx.now) ?? -1) >= reviewMs.release;
+  const presentRunsWell = hasRunLongEnough && !mayStillLoop(view, current, present, ctx.now);
+  // If the current release itself runs well, it is the version to return to, and nothing needs to be recorded.
+  if (presentRunsWell && matchesRelease && isGood(current) && !loop) return [];
   const goodSnapshots = presentRunsWell
     ? [...drifts.filter((one) => hasDrifted(one, present)), present]
     : drifts;
+  return recordSnapshots(draft, current, goodSnapshots.slice(-driftsRetained));
+}
+
+/** Adds a release for each snapshot that is a version of its own, and returns the added releases. */
+function recordSnapshots(
+  draft: Draft,
+  current: Release,
+  snapshots: readonly StackContent[],
+): readonly Release[] {
+  const { view, ctx } = draft;
+  const { stack } = current;
   // Soon after a failed release, the stack may be a mix of old and new versions, which is no target for a rollback.
-  const mayBeMix = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
-  return goodSnapshots.slice(-driftsRetained).flatMap((content) => {
-    if (mayBeMix && isLeftover(view, current, content)) return [];
-    // a service that has rolled itself back has a version that the history has already
-    const last = historyOf(view, stack).findLast(isGood);
-    if (last && !hasDrifted(last.content, content)) return [];
-    return addRelease(draft, stack, { content, outcome: 'recorded' });
-  });
+  const hasFailedRecently = !isGood(current) && ctx.now - (current.endedAt ?? 0) < leftoverMs;
+  const added: Release[] = [];
+  for (const content of snapshots) {
+    if (hasFailedRecently && isLeftover(view, current, content)) continue;
+    // The history may have this version already, for example if a service has rolled itself back.
+    const lastGood = historyOf(view, stack).findLast(isGood);
+    if (lastGood && !hasDrifted(lastGood.content, content)) continue;
+    added.push(addRelease(draft, stack, { content, outcome: 'recorded' }));
+  }
+  return added;
 }
 
 /**

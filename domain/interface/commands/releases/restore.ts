@@ -23,10 +23,13 @@ import { withReachableData, withTrackedDirectories } from './near-data.ts';
  * A secret that was rotated or created again keeps its present value.
  */
 function successorOf(view: View, { kind, name, id, digest }: FileVersion): Dependency | undefined {
-  const [own, newest] = [view.get(kind, id), newestOf(view, kind, name)];
-  // A rotation withdraws a secret's old version. A deleted config is replaced only by one with the same content.
-  if (kind === 'secret') return own && !own.isWithdrawn ? own : newest;
-  return own ?? (newest && versionOf(kind, newest).digest === digest ? newest : undefined);
+  const recorded = view.get(kind, id);
+  const newest = newestOf(view, kind, name);
+  // A rotation withdraws a secret's old version.
+  if (kind === 'secret') return recorded && !recorded.isWithdrawn ? recorded : newest;
+  if (recorded) return recorded;
+  // A deleted config is replaced only by one with the same content.
+  return newest && versionOf(kind, newest).digest === digest ? newest : undefined;
 }
 
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode).join();
@@ -140,20 +143,33 @@ export class Restore {
         'NotFound',
         `its version of ${lost.kind} ${lost.name} was deleted; deploy the old files instead`,
       );
-    const tracked = withTrackedDirectories(view, this.#withPresentIds(old));
-    // A replicated database keeps its present quorum label, or the rollback would stop all its members at once.
-    const found = present ? withQuorumOf(present.spec, tracked) : tracked;
-    const placed = current ? withReachableData(this.#draft, present?.id ?? id, found) : found;
-    const deployed = current?.services.find(({ spec }) => spec.Name === old.Name)?.spec;
-    // If the current release itself is restored (`deployed === old`), the replica count is restored too, unless the service autoscales.
-    const spec = present
-      ? this.#interim.merged(withScale(placed, present, deployed === old ? undefined : deployed))
-      : placed;
+    const spec = this.#specToRestore(id, old, present, current);
     if (present && sameData(comparable(spec), comparable(present.spec))) return;
     this.#draft.apply(
       present ? restoreServiceSpec(view, ctx, present, spec) : recreateService(view, ctx, id, spec),
     );
     this.steps.push(`${spec.Name}: restored`);
+  }
+
+  /**
+   * Adapts a service's recorded spec to what has changed since it was recorded.
+   * @param present The service as it is now, or undefined if it was removed.
+   */
+  #specToRestore(
+    recordedId: string,
+    recorded: ServiceSpec,
+    present: Service | undefined,
+    current: StackContent | undefined,
+  ): ServiceSpec {
+    let spec = withTrackedDirectories(this.#draft.view, this.#withPresentIds(recorded));
+    // A replicated database keeps its present quorum label, or the rollback would stop all its members at once.
+    if (present) spec = withQuorumOf(present.spec, spec);
+    if (current) spec = withReachableData(this.#draft, present?.id ?? recordedId, spec);
+    if (!present) return spec;
+    const deployed = current?.services.find((one) => one.spec.Name === recorded.Name)?.spec;
+    // If the current release itself is restored, the replica count is restored too, unless the service autoscales.
+    const restoresCurrent = deployed === recorded;
+    return this.#interim.merged(withScale(spec, present, restoresCurrent ? undefined : deployed));
   }
 
   #withPresentIds(spec: ServiceSpec): ServiceSpec {
