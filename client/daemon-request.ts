@@ -45,6 +45,62 @@ export const socketHost = (path: string): DaemonHost => ({
 /** Returns the host for a Docker Engine at a local Unix socket. */
 export const engineHost = (path: string): DaemonHost => ({ ...socketHost(path), isEngine: true });
 
+/** The version check of each daemon, by its URL. */
+const versionChecks = new Map<string, VersionCheck>();
+
+/** Finds the daemon. Requests to it reject if the swarm is older than the last release. */
+export const findHost = async (flag: string | undefined): Promise<DaemonHost> =>
+  withVersionCheck(await findHostOfAnyVersion(flag));
+
+/** Makes requests to the host check the swarm's feature level, the number of the feature set that all of its managers support. */
+export function withVersionCheck(host: DaemonHost): DaemonHost {
+  const readLevel = async (): Promise<number> =>
+    (
+      await requestJson<{ readonly Level: number }>(host, {
+        method: 'GET',
+        path: '/natswarm/level',
+      })
+    ).Level;
+  return {
+    ...host,
+    versionCheck: versionChecks.getOrInsertComputed(host.url, () => new VersionCheck(readLevel)),
+  };
+}
+
+/**
+ * Finds the daemon without checking its version, for commands that upgrade, back up, diagnose or repair a swarm. If the Docker context
+ * is a local engine without natswarm, the default socket is used instead. Rejects if an environment variable selects such an engine.
+ */
+export async function findHostOfAnyVersion(flag: string | undefined): Promise<DaemonHost> {
+  const host = await withTunnel(await withFailover(hostFrom(flag)));
+  const isFromDockerSettings = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
+  if (!isFromDockerSettings || isRemoteDaemon(host.url)) return host;
+  // Docker's own settings may lead to a plain Docker Engine, which responds to natswarm's routes with 404.
+  const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
+  if (status !== 404) return host;
+  if (host.dockerContext === 'guessed') return localHost;
+  throw new Error(
+    `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
+  );
+}
+
+/** Sends a request and resolves with its JSON response. Rejects with an `HttpError` for an error status, or if no response arrives. */
+export async function requestJson<T>(host: DaemonHost, daemonRequest: DaemonRequest): Promise<T> {
+  const text = (await requestBytes(host, daemonRequest)).toString().trim();
+  return (text === '' ? {} : JSON.parse(text)) as T;
+}
+
+async function requestBytes(host: DaemonHost, daemonRequest: DaemonRequest): Promise<Buffer> {
+  const { status, body, reason } = await requestHost(host, daemonRequest);
+  if (status < 300) return body;
+  const message = messageIn(body);
+  throw new HttpError(
+    status,
+    status === 404 && message === 'page not found' ? unsupportedRouteMessage(host) : message,
+    reason,
+  );
+}
+
 /** While a request waits, the daemon is pinged at this interval, and has this long to respond, ms. */
 const pingMs = { every: 2_000, limit: 8_000 } as const;
 
@@ -62,15 +118,20 @@ export async function whileResponsive<T>(
   host: DaemonHost,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const [done, workScope] = [new AbortController(), new AbortController()];
+  const pingScope = new AbortController();
+  const workScope = new AbortController();
   // a ping must not queue behind slow requests
   const unpooled = { ...host, pool: undefined };
-  const watch = async (): Promise<never> => {
+  const pingUntilTimeout = async (): Promise<never> => {
     for (;;) {
-      await pause(systemClock, pingMs.every, done.signal);
-      done.signal.throwIfAborted();
+      await pause(systemClock, pingMs.every, pingScope.signal);
+      pingScope.signal.throwIfAborted();
       const limit = timeoutSignal(pingMs.limit);
-      const ping = { method: 'HEAD', path: '/_ping', signal: firstToEnd([done.signal, limit]) };
+      const ping = {
+        method: 'HEAD',
+        path: '/_ping',
+        signal: firstToEnd([pingScope.signal, limit]),
+      };
       // Only a timeout counts here. The work notices other failures, such as a closed socket, by itself.
       await send(unpooled, ping).then(
         (response) => response.destroy(),
@@ -80,12 +141,12 @@ export async function whileResponsive<T>(
     }
   };
   try {
-    return await Promise.race([work(workScope.signal), watch()]);
+    return await Promise.race([work(workScope.signal), pingUntilTimeout()]);
   } catch (error) {
     workScope.abort();
     throw error;
   } finally {
-    done.abort();
+    pingScope.abort();
   }
 }
 
@@ -113,16 +174,22 @@ const sendUntil = (
 ): Promise<IncomingMessage> =>
   send(host, { ...daemonRequest, signal: firstToEnd([end, daemonRequest.signal ?? end]) }).catch(
     (error: NodeJS.ErrnoException) => {
-      const texts = host.tunnel === undefined ? textsByErrorCode : tunnelTextsByErrorCode;
-      const explanation = texts[error.code ?? ''] ?? errorText(error);
-      if (host.tunnel !== undefined && error.code === 'ECONNREFUSED')
-        throw new TunnelLost(unreachable(host, explanation).message);
-      // If the user has not chosen this local daemon explicitly, they may have meant a remote swarm in another Docker context.
-      const isImplicitHost = host.dockerContext === 'guessed' || host.from === localHost.from;
-      const advice = isImplicitHost ? contextAdvice() : undefined;
-      throw unreachable(host, advice === undefined ? explanation : `${explanation}\n${advice}`);
+      throw connectionError(host, error);
     },
   );
+
+/** Returns the error that tells the user why the connection has failed, and what to do. */
+function connectionError(host: DaemonHost, error: NodeJS.ErrnoException): Error {
+  const isOverSsh = host.tunnel !== undefined;
+  const texts = isOverSsh ? tunnelTextsByErrorCode : textsByErrorCode;
+  const explanation = texts[error.code ?? ''] ?? errorText(error);
+  if (isOverSsh && error.code === 'ECONNREFUSED')
+    return new TunnelLost(unreachable(host, explanation).message);
+  // If the user has not chosen this local daemon explicitly, they may have meant a remote swarm in another Docker context.
+  const isImplicitHost = host.dockerContext === 'guessed' || host.from === localHost.from;
+  const advice = isImplicitHost ? contextAdvice() : undefined;
+  return unreachable(host, advice === undefined ? explanation : `${explanation}\n${advice}`);
+}
 
 const isRead = ({ method }: DaemonRequest): boolean => ['GET', 'HEAD'].includes(method);
 
@@ -202,10 +269,8 @@ export const requestHost = (
 function exchange(host: DaemonHost, daemonRequest: DaemonRequest): Promise<DaemonResponse> {
   const { signal = timeoutSignal(deadlineMs) } = daemonRequest;
   return whileResponsive(host, async (end) => {
-    const prefix =
-      host.isEngine && daemonRequest.path !== '/_ping'
-        ? await versionPrefixOf(host, signal, end)
-        : '';
+    const needsVersionPrefix = host.isEngine && daemonRequest.path !== '/_ping';
+    const prefix = needsVersionPrefix ? await versionPrefixOf(host, signal, end) : '';
     const response = await sendUntil(
       host,
       { ...daemonRequest, path: prefix + daemonRequest.path, signal },
@@ -229,62 +294,7 @@ function exchange(host: DaemonHost, daemonRequest: DaemonRequest): Promise<Daemo
   });
 }
 
-/** Sends a request and resolves with its JSON response. Rejects with an `HttpError` for an error status, or if no response arrives. */
-export async function requestJson<T>(host: DaemonHost, daemonRequest: DaemonRequest): Promise<T> {
-  const text = (await requestBytes(host, daemonRequest)).toString().trim();
-  return (text === '' ? {} : JSON.parse(text)) as T;
-}
-
-async function requestBytes(host: DaemonHost, daemonRequest: DaemonRequest): Promise<Buffer> {
-  const { status, body, reason } = await requestHost(host, daemonRequest);
-  if (status < 300) return body;
-  const message = messageIn(body);
-  throw new HttpError(
-    status,
-    status === 404 && message === 'page not found' ? unsupportedRouteMessage(host) : message,
-    reason,
-  );
-}
-
 const pathIn = (url: string): string => url.replace(/^unix:\/\//, '');
-
-const versionChecks = new Map<string, VersionCheck>();
-
-/** Finds the daemon. Requests to it reject if the swarm is older than the last release. */
-export const findHost = async (flag: string | undefined): Promise<DaemonHost> =>
-  withVersionCheck(await findHostOfAnyVersion(flag));
-
-/** Makes requests to the host check the swarm's feature level, the number of the feature set that all of its managers support. */
-export function withVersionCheck(host: DaemonHost): DaemonHost {
-  const readLevel = async (): Promise<number> =>
-    (
-      await requestJson<{ readonly Level: number }>(host, {
-        method: 'GET',
-        path: '/natswarm/level',
-      })
-    ).Level;
-  return {
-    ...host,
-    versionCheck: versionChecks.getOrInsertComputed(host.url, () => new VersionCheck(readLevel)),
-  };
-}
-
-/**
- * Finds the daemon without checking its version, for commands that upgrade, back up, diagnose or repair a swarm. If the Docker context
- * is a local engine without natswarm, the default socket is used instead. Rejects if an environment variable selects such an engine.
- */
-export async function findHostOfAnyVersion(flag: string | undefined): Promise<DaemonHost> {
-  const host = await withTunnel(await withFailover(hostFrom(flag)));
-  const isFromDockerSettings = host.from === 'DOCKER_HOST' || host.dockerContext !== undefined;
-  if (!isFromDockerSettings || isRemoteDaemon(host.url)) return host;
-  // Docker's own settings may lead to a plain Docker Engine, which responds to natswarm's routes with 404.
-  const { status } = await requestHost(host, { method: 'GET', path: '/natswarm/tree' });
-  if (status !== 404) return host;
-  if (host.dockerContext === 'guessed') return localHost;
-  throw new Error(
-    `${host.url} (${host.from}) is a Docker Engine without natswarm; specify the natswarm socket with --host or NATSWARM_HOST`,
-  );
-}
 
 /** Sends a request to a daemon of any version, and resolves with the response body. Rejects with the daemon's error. */
 export const requestDaemon = async (

@@ -58,15 +58,15 @@ export class DashboardSource implements DaemonApi {
     if (isUnresponsive(error)) return { state: 'away', message };
     const info = await this.get<ApiInfo>('/info').catch(() => undefined);
     if (info === undefined) return { state: 'away', message };
-    const { LocalNodeState, ControlAvailable, Error: why } = info.Swarm;
-    const state =
-      LocalNodeState === 'inactive'
-        ? 'outside'
-        : LocalNodeState === 'locked'
-          ? 'locked'
-          : LocalNodeState === 'active' && !ControlAvailable
-            ? 'worker'
-            : 'leaderless';
-    return { state, message: why === '' ? message : why };
+    const { Error: swarmError } = info.Swarm;
+    return { state: stateOf(info.Swarm), message: swarmError === '' ? message : swarmError };
   }
+}
+
+/** Returns why a daemon that responds cannot serve the swarm's state. If no other reason applies, the swarm has no leader. */
+function stateOf({ LocalNodeState, ControlAvailable }: ApiInfo['Swarm']): Status['state'] {
+  if (LocalNodeState === 'inactive') return 'outside';
+  if (LocalNodeState === 'locked') return 'locked';
+  if (LocalNodeState === 'active' && !ControlAvailable) return 'worker';
+  return 'leaderless';
 }

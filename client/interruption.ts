@@ -2,12 +2,17 @@ import { errorText } from '../domain/common/errors.ts';
 
 const signals = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 
-/** Exits on Ctrl+C and similar signals, and prints a line that describes the state in which the command leaves things. */
+/**
+ * Exits on Ctrl+C and similar signals, and prints a line that describes the state in which the command leaves things. A command announces
+ * each of its steps, and the kind of step decides what the first signal does: after `enter` it exits at once, after `hold` it exits when
+ * the next step begins, and during `cancellable` it lets the step undo its work first.
+ */
 export class Interruption {
   #exitMessage = '';
   #defersSignal = false;
   /** The exit code for the last signal, 128 plus its number as in shells. It is 0 until a signal arrives. */
   #exitCode = 0;
+  /** Set only while a cancellable step runs. */
   #cancel: AbortController | undefined;
   readonly #onSignal = (signal: keyof typeof signals): void => this.#receive(128 + signals[signal]);
 
@@ -52,8 +57,10 @@ export class Interruption {
   #receive(code: number): void {
     const isSecond = this.#exitCode > 0;
     this.#exitCode = code;
-    // A terminal that is closed may send its signal twice.
-    if (this.#cancel && (!isSecond || code === 128 + signals.SIGHUP)) return this.#cancel.abort();
+    // A terminal that is closed may send SIGHUP twice, which must not cut the cancellation short.
+    const isHangup = code === 128 + signals.SIGHUP;
+    const cancelsStep = !isSecond || isHangup;
+    if (this.#cancel && cancelsStep) return this.#cancel.abort();
     if (isSecond || !this.#defersSignal) this.#exit();
     process.stderr.write('\nStill submitting services. Press Ctrl+C again to abort.\n');
   }
