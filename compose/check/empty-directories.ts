@@ -38,6 +38,9 @@ interface Swarm extends PreDeployState, PinTarget {
   readonly holdsNothing: HoldsNothing;
 }
 
+/** A tracked directory's data on one node. */
+type Copy = LocalVolume['Copies'][number];
+
 /** A writable mount of a project directory on this machine. */
 interface ProjectMount {
   readonly service: string;
@@ -128,31 +131,37 @@ function projectMounts(
   volumes: readonly DirectoryVolume[],
   swarm: Swarm,
 ): readonly ProjectMount[] {
-  const { stack, projectDir, tracked } = swarm;
+  const { projectDir } = swarm;
   const excluded = Object.values(services)
     .flatMap(({ deploy }) => directoriesIn(deploy?.labels))
     .filter(({ method }) => method === 'none')
     .map(({ path }) => resolve(projectDir, path.replaceAll('$$', '$')));
-  const placeOf = (mount: ComposeMount): Pick<ProjectMount, 'path' | 'inProject'> | undefined => {
-    // The translation adds these fields to a pinned service's mounts: the source relative to the project, and whether the source is a path
-    // on the pinned node that need not exist on this machine.
-    const inProject = mount['x-project-path'];
-    if (inProject !== undefined)
-      return mount['x-on-pinned-node'] ? undefined : { path: pathOfMount(mount), inProject };
-    const volume = volumes.find(({ name }) => name === `${stack}_${mount.source}`);
-    if (volume === undefined || volume.isExcluded || hasHome(tracked, volume.name))
-      return undefined;
-    return { path: volume.dir, inProject: relative(projectDir, volume.dir) };
-  };
   return Object.entries(services).flatMap(([service, { volumes: mounts = [] }]) =>
     mounts.flatMap((mount) => {
-      const place = mount.read_only
-        ? undefined
-        : (placeOf(mount) ?? siblingLocationOf(service, mount, swarm));
+      if (mount.read_only) return [];
+      const place = locationOf(mount, volumes, swarm) ?? siblingLocationOf(service, mount, swarm);
       if (place === undefined || excluded.some((dir) => isWithin(place.path, dir))) return [];
       return { ...place, service, target: mount.target ?? '' };
     }),
   );
+}
+
+/** Returns the location on this machine of a pinned service's bind mount, or of the directory that will fill a new volume. */
+function locationOf(
+  mount: ComposeMount,
+  volumes: readonly DirectoryVolume[],
+  { stack, projectDir, tracked }: Swarm,
+): Pick<ProjectMount, 'path' | 'inProject'> | undefined {
+  // The translation gives a pinned service's mounts `x-project-path`, the source relative to the project.
+  const inProject = mount['x-project-path'];
+  if (inProject !== undefined) {
+    const isOnAnotherNode = mount['x-on-pinned-node'];
+    return isOnAnotherNode ? undefined : { path: pathOfMount(mount), inProject };
+  }
+  const volume = volumes.find(({ name }) => name === `${stack}_${mount.source}`);
+  if (volume === undefined || volume.isExcluded) return undefined;
+  const isFilled = hasHome(tracked, volume.name);
+  return isFilled ? undefined : { path: volume.dir, inProject: relative(projectDir, volume.dir) };
 }
 
 const deployedMounts = (service: ApiService | undefined) =>
@@ -173,8 +182,10 @@ function siblingLocationOf(
   const [change] = changedMounts(deployedMounts(deployedAs(swarm, service)), [
     { Source: path, Target: mount.target ?? '' },
   ]);
+  // For `../data`, the tail is `/data`.
   const tail = inProject.replace(/^(?:\.\.\/)+/, '/');
-  return tail !== inProject && change?.from.endsWith(tail) ? { path, inProject } : undefined;
+  const isOutsideProject = tail !== inProject;
+  return isOutsideProject && change?.from.endsWith(tail) ? { path, inProject } : undefined;
 }
 
 /** Returns the directories that may hold a mount's earlier data, by the rules at the top of this file. */
@@ -197,29 +208,39 @@ function originsOf(
     ...services.map(({ Spec }) => Spec.Name),
   ]);
   const isMounted = services.flatMap(deployedMounts).some(({ Source }) => Source === mount.path);
-  return tracked.flatMap((record) => {
+  const originCopiesOf = (record: LocalVolume): readonly Copy[] => {
     const homes = record.Copies.filter(({ State }) => State === 'live');
-    const isSamePath = record.Path === mount.path;
-    // A record with the mount's path falls under rule 3, unless its data is on this node. A record with another path falls under rule 2,
-    // unless a deployed service already mounts the new path.
-    if (isSamePath && homes.some(({ NodeID }) => NodeID === here?.ID)) return [];
-    if (!isSamePath && (isMounted || !isEarlierPathOf(mount, record, mounts, project))) return [];
-    const originHomes = homes.filter(({ Users, FormerUsers = [], Available }) => {
-      if (!isSamePath)
-        return [...Users, ...FormerUsers].some((user) => stackServiceNames.has(user));
-      const belongsToOtherStack = Users.some((user) => !stackServiceNames.has(user));
-      // A deployed service waits for the restore of a lost home.
-      const awaitsRestore = !Available && Users.length > 0;
-      return !belongsToOtherStack && !awaitsRestore;
-    });
-    return originHomes.map((home) => originAt(record.Path ?? '', record, home, swarm));
-  });
+    // Rule 3: the mount's own path has its data on another node.
+    if (record.Path === mount.path) {
+      const isDataHere = homes.some(({ NodeID }) => NodeID === here?.ID);
+      return isDataHere ? [] : homes.filter((home) => isOriginElsewhere(home, stackServiceNames));
+    }
+    // Rule 2: the stack has used this project path in another checkout, and no deployed service mounts the new path yet.
+    if (isMounted || !isEarlierPathOf(mount, record, mounts, project)) return [];
+    return homes.filter(({ Users, FormerUsers = [] }) =>
+      [...Users, ...FormerUsers].some((user) => stackServiceNames.has(user)),
+    );
+  };
+  return tracked.flatMap((record) =>
+    originCopiesOf(record).map((home) => originAt(record.Path ?? '', record, home, swarm)),
+  );
+}
+
+/** Reports whether another node's copy of a mount's path counts as its origin under rule 3. */
+function isOriginElsewhere(
+  { Users, Available }: Copy,
+  stackServiceNames: ReadonlySet<string>,
+): boolean {
+  const belongsToOtherStack = Users.some((user) => !stackServiceNames.has(user));
+  // If the home is lost, a deployed service that uses it waits for a restore instead of starting empty.
+  const awaitsRestore = !Available && Users.length > 0;
+  return !belongsToOtherStack && !awaitsRestore;
 }
 
 const originAt = (
   path: string,
   record: LocalVolume,
-  { NodeID, Hostname, Users }: LocalVolume['Copies'][number],
+  { NodeID, Hostname, Users }: Copy,
   { here }: Swarm,
 ): Origin => ({
   path,

@@ -1,3 +1,6 @@
+// Warns about project directories, and the volumes that replace them, which a service has written to and no longer mounts. That is easy
+// to miss: the same Compose file refers to another location in another checkout, or over SSH.
+// A "user" of a volume or directory is a service that mounts it. Its "live" copy is the one on the node that holds its current data.
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import type { LocalVolume } from '../../domain/interface/operations/local-volume.ts';
 import { shellWord } from '../../domain/common/shell.ts';
@@ -12,7 +15,7 @@ import {
   isWithin,
 } from '../../domain/orchestration/volume-placement/directories.ts';
 import { type ComposeMount, pathOfMount } from '../read/project-path.ts';
-import type { ComposeService } from '../translate/service.ts';
+import type { ComposeService, ComposeServices } from '../translate/service.ts';
 import type { ComposeProject } from '../translate/stack-file.ts';
 
 /** The stack and the swarm's volumes before a deploy. */
@@ -23,6 +26,90 @@ export interface PreDeployState {
   readonly tracked: readonly LocalVolume[];
   /** Follows symbolic links, if this machine is a node. */
   readonly resolve: (source: string) => string;
+}
+
+/** One service of the Compose file, and what it is compared with. */
+interface Comparison {
+  /** The service's name without the stack's prefix. */
+  readonly name: string;
+  readonly service: ComposeService;
+  readonly deployed: ApiService | undefined;
+  /** All services of the Compose file. */
+  readonly wanted: ComposeServices;
+  /** The records of tracked directories, and of the volumes that replace project directories. */
+  readonly directories: readonly LocalVolume[];
+}
+
+/** Returns each service's warnings: first about mounts whose source has changed, and then about data that it no longer mounts at all. */
+export function leftBehindWarnings(
+  { services: wanted = {} }: ComposeProject,
+  before: PreDeployState,
+): readonly string[] {
+  const { stack, services, tracked } = before;
+  // The volumes that replace project directories are named `STACK_dir-…`.
+  const directories = tracked.filter(
+    ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
+  );
+  return Object.entries(wanted).flatMap(([name, service]) => {
+    const deployed = services.find(({ Spec }) => Spec.Name === `${stack}_${name}`);
+    const comparison = { name, service, deployed, wanted, directories };
+    const changes = changedPaths(service, deployed, before);
+    const changedWarnings = changes.map((change) => changedSourceWarning(change, comparison));
+    const unmounted = unmountedDirectories(comparison, changes, before);
+    return [
+      ...changedWarnings,
+      ...unmounted.flatMap((directory) => unmountedWarnings(directory, comparison, stack)),
+    ];
+  });
+}
+
+function changedSourceWarning(change: MountChange, { name, directories }: Comparison): string {
+  const oldDirectory = directories.find(({ Path }) => Path === change.from);
+  const liveCopy = oldDirectory?.Copies.find(({ State }) => State === 'live');
+  return `Warning: ${changedMountText(name, change, liveCopy && ` on node ${liveCopy.Hostname}`)}.`;
+}
+
+/**
+ * Returns the directories that none of the service's mounts leads to, not even through a symbolic link or a parent directory. For a
+ * deployed service, only those that it writes to now are returned. The old sources in `changes` are left out: they have their own warning.
+ */
+function unmountedDirectories(
+  { service, deployed, directories }: Comparison,
+  changes: readonly MountChange[],
+  { stack, resolve }: PreDeployState,
+): readonly LocalVolume[] {
+  const sources = sourcesOf(stack, service);
+  const resolvedSources = sources.map(resolve);
+  return directories.filter((directory) => {
+    const { ID, Path: place = ID } = directory;
+    if (changes.some(({ from }) => from === place)) return false;
+    const isMounted = resolvedSources.includes(resolve(place)) || isReached(directory, sources);
+    if (isMounted) return false;
+    return deployed === undefined || isReached(directory, writtenBy(deployed));
+  });
+}
+
+/** Returns a warning for each live copy of the directory that the service has used, under its present name or possibly an earlier one. */
+function unmountedWarnings(
+  directory: LocalVolume,
+  { name, service, deployed, wanted }: Comparison,
+  stack: string,
+): readonly string[] {
+  // A new service with a writable mount may be a removed service under a new name. It counts as the successor of the directory's removed
+  // users, unless a service in the Compose file still mounts the directory.
+  const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
+  const allSources = Object.values(wanted).flatMap((one) => sourcesOf(stack, one));
+  const mayBeSuccessor = mayBeRenamed && !isReached(directory, allSources);
+  const isRemovedFromFile = (user: string): boolean =>
+    user.startsWith(`${stack}_`) && !Object.hasOwn(wanted, user.slice(stack.length + 1));
+
+  const { ID, Path = ID, Copies } = directory;
+  return Copies.flatMap(({ State, Hostname, Users, FormerUsers = [] }) => {
+    const user = [...Users, ...FormerUsers].find(
+      (one) => one === `${stack}_${name}` || (mayBeSuccessor && isRemovedFromFile(one)),
+    );
+    return State === 'live' && user ? startsWithoutText(name, Path, Hostname, user) : [];
+  });
 }
 
 /** Reports whether any of these mount sources gives access to the tracked volume or directory. */
@@ -41,6 +128,9 @@ const writtenBy = ({ Spec }: ApiService): readonly string[] =>
 
 const sourceOf = (stack: string, mount: ComposeMount): string =>
   mount.type === 'bind' ? pathOfMount(mount) : `${stack}_${mount.source}`;
+
+const sourcesOf = (stack: string, { volumes = [] }: ComposeService): readonly string[] =>
+  volumes.map((mount) => sourceOf(stack, mount));
 
 /** Returns the bind mounts, tracked or not, whose source differs from that of the deployed service. */
 function changedPaths(
@@ -65,64 +155,3 @@ export const startsWithoutText = (
   user: string,
 ): string =>
   `Warning: ${service} starts without ${place} on node ${node}, which ${user} has used so far. Any data there is kept, and "natswarm volume export ${shellWord(place)}" reads it.`;
-
-/**
- * Warns about project directories, and the volumes that replace them, which a service has written to and no longer mounts. That is easy
- * to miss: the same Compose file refers to another location in another checkout, or over SSH.
- */
-export function leftBehindWarnings(
-  { services: wanted = {} }: ComposeProject,
-  before: PreDeployState,
-): readonly string[] {
-  const { stack, services, tracked, resolve } = before;
-  const sourcesOf = ({ volumes = [] }: ComposeService): readonly string[] =>
-    volumes.map((mount) => sourceOf(stack, mount));
-  // Tracked directories have a `Path`. The volumes that replace project directories are named `STACK_dir-…`.
-  const trackedDirectories = tracked.filter(
-    ({ ID, Path }) => Path !== undefined || ID.startsWith(`${stack}_dir-`),
-  );
-  // A "user" of a volume or directory is a service that mounts it. A user is "dropped" if it belongs to this stack, but is no longer in
-  // the Compose file.
-  const isDropped = (user: string): boolean =>
-    user.startsWith(`${stack}_`) && !Object.hasOwn(wanted, user.slice(stack.length + 1));
-  return Object.entries(wanted).flatMap(([name, service]) => {
-    const fullName = `${stack}_${name}`;
-    const deployed = services.find(({ Spec }) => Spec.Name === fullName);
-    // A new service with a writable mount may be a dropped service under a new name.
-    const mayBeRenamed = !deployed && service.volumes?.some(({ read_only }) => !read_only);
-    // The first kind of warning: the service has another source at the same target.
-    const changed = changedPaths(service, deployed, before);
-    const changedWarnings = changed.map((change) => {
-      const home = trackedDirectories
-        .find(({ Path }) => Path === change.from)
-        ?.Copies.find(({ State }) => State === 'live');
-      return `Warning: ${changedMountText(name, change, home && ` on node ${home.Hostname}`)}.`;
-    });
-    // The second kind of warning: none of the service's mounts leads to the data any more, not even through a symbolic link or a parent
-    // directory. The warning is given in two cases:
-    // - This service has used the data.
-    // - A dropped service has used the data, this service may be its renamed successor, and no service in the file mounts the data.
-    const resolved = sourcesOf(service).map(resolve);
-    const unmountedWarnings = trackedDirectories
-      .filter(
-        ({ ID, Path = ID }) =>
-          !changed.some(({ from }) => from === Path) && !resolved.includes(resolve(Path)),
-      )
-      .filter(
-        (place) =>
-          !isReached(place, sourcesOf(service)) &&
-          (!deployed || isReached(place, writtenBy(deployed))),
-      )
-      .flatMap((place) => {
-        const isUnused = !isReached(place, Object.values(wanted).flatMap(sourcesOf));
-        const { ID, Path = ID, Copies } = place;
-        return Copies.flatMap(({ State, Hostname, Users, FormerUsers = [] }) => {
-          const user = [...Users, ...FormerUsers].find(
-            (one) => one === fullName || (mayBeRenamed && isUnused && isDropped(one)),
-          );
-          return State === 'live' && user ? startsWithoutText(name, Path, Hostname, user) : [];
-        });
-      });
-    return [...changedWarnings, ...unmountedWarnings];
-  });
-}

@@ -80,32 +80,44 @@ export function noteContainerNames(
   services: ComposeServices,
   note: Note,
 ): void {
+  const resolvableNames = namesKnownTo(service, services);
+  for (const word of possibleHostNames(service)) {
+    // Splits `shop-db-1`, or `shop-db-1.shop_default`, into the container name, its part `shop-db`, and the replica number.
+    const [, containerName, projectAndService = '', replica] =
+      /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
+    if (containerName === undefined) continue;
+    if (resolvableNames.some((one) => one?.toLowerCase() === containerName)) continue;
+    for (const composeName of servicesWithContainer(projectAndService, Number(replica), services))
+      note(
+        word,
+        `if this means a container of ${composeName}, use the name ${composeName}; Compose’s container names do not resolve`,
+      );
+  }
+}
+
+/** Returns the words in a service's environment and commands that could be host names. */
+function possibleHostNames(service: ComposeService): ReadonlySet<string> {
   const { environment, command, entrypoint, healthcheck } = service;
   const texts = [...Object.values(environment ?? {}), command, entrypoint, healthcheck?.test];
-  const resolvableNames = namesKnownTo(service, services);
-  // Looks at each word that could be a host name. A word after a single slash is part of a path, and is skipped.
-  for (const word of new Set(
-    texts
-      .flat()
-      .join(' ')
-      .match(/(?<![\w.-]|[^/]\/)[\w.-]+/g),
-  )) {
-    // Splits `shop-db-1`, or `shop-db-1.shop_default`, into the container name, its part `shop-db`, and the replica number.
-    const [, name, head = '', number] =
-      /^((.+)[-_](\d+))(?:\.[\w-]+_default)?$/.exec(word.toLowerCase()) ?? [];
-    if (resolvableNames.some((one) => one?.toLowerCase() === name) || name === undefined) continue;
-    for (const [key, { scale, deploy, 'x-original-name': composeName = key }] of Object.entries(
-      services,
-    ))
-      if (
-        ['-', '_'].some((sign) => head.endsWith(sign + composeName.toLowerCase())) &&
-        Number(number) <= (deploy?.replicas ?? scale ?? 1)
-      )
-        note(
-          word,
-          `if this means a container of ${composeName}, use the name ${composeName}; Compose’s container names do not resolve`,
-        );
-  }
+  const text = texts.flat().join(' ');
+  // A word after a single slash is part of a path, and is skipped.
+  return new Set(text.match(/(?<![\w.-]|[^/]\/)[\w.-]+/g));
+}
+
+/** Returns the Compose names of the services that could have this container under Compose, such as `db` for `shop-db` and replica 1. */
+function servicesWithContainer(
+  projectAndService: string,
+  replica: number,
+  services: ComposeServices,
+): readonly string[] {
+  return Object.entries(services).flatMap(([key, service]) => {
+    const { scale, deploy, 'x-original-name': composeName = key } = service;
+    const matchesName = ['-', '_'].some((separator) =>
+      projectAndService.endsWith(separator + composeName.toLowerCase()),
+    );
+    const hasReplica = replica <= (deploy?.replicas ?? scale ?? 1);
+    return matchesName && hasReplica ? composeName : [];
+  });
 }
 
 export function noteReservation({ mem_reservation, deploy }: ComposeService, note: Note): void {

@@ -24,58 +24,80 @@ interface NamedMount {
   readonly Target: string;
 }
 
-/**
- * Returns warnings about the volumes that a service has written to and stops mounting. There are two kinds of warning:
- * - Another source is mounted at the volume's target. There is no warning if that source is known to have data (`hasHome`).
- * - Nothing replaces the volume at its target. There is a warning for each node with a live copy of the volume.
- * `wanted` holds the Compose file's services, by their names without the stack's prefix.
- */
+/** One service of the Compose file, and what it is compared with. */
+interface Comparison {
+  /** The service's name without the stack's prefix. */
+  readonly name: string;
+  /** The mounts that the service will have. */
+  readonly mounts: readonly NamedMount[];
+  readonly dropped: readonly ApiService[];
+}
+
+/** Returns warnings about the volumes that a service has written to and stops mounting. */
 export function switchedVolumeWarnings(project: ComposeProject, swarm: Swarm): readonly string[] {
-  const { stack, services, tracked } = swarm;
+  const { stack, services } = swarm;
   const { services: wanted = {}, volumes = {} } = withoutDefaultNames(project);
-  // Returns the mounts that the Compose file gives a service, without anonymous volumes. A volume's default name is `STACK_KEY`.
-  const mountsOf = ({ volumes: mounts = [] }: ComposeService): readonly NamedMount[] =>
-    mounts.flatMap((mount) => {
-      const { type, source, target: Target = '' } = mount;
-      if (!source) return [];
-      const { external, name = external ? source : `${stack}_${source}` } = volumes[source] ?? {};
-      return { Source: type === 'bind' ? pathOfMount(mount) : name, Target };
-    });
   const dropped = services.filter(
     ({ Spec }) => !Object.hasOwn(wanted, Spec.Name.slice(stack.length + 1)),
   );
   return Object.entries(wanted).flatMap(([name, service]) => {
-    const [fullName, mounts] = [`${stack}_${name}`, mountsOf(service)];
-    const deployed = services.find(({ Spec }) => Spec.Name === fullName);
-    // The volumes that the service has written to. A new service may be a dropped service under a new name, so it inherits their volumes.
-    const written = deployed
-      ? namedVolumesOf(deployed, swarm)
-      : dropped.flatMap((one) => [
-          ...namedVolumesOf(one, swarm),
-          ...anonymousVolumesOf(one, mounts, swarm),
-        ]);
-    const noLongerMounted = written.filter(
-      ({ Source }) => !mounts.some((mount) => mount.Source === Source),
-    );
-    // The first kind of warning: another volume is mounted at the same target, and no node has data for it yet.
-    const changes = changedMounts(noLongerMounted, mounts);
-    const changedWarnings = changes
-      .filter(({ to }) => !hasHome(tracked, to))
-      .map((change) => {
-        const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
-        return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
-      });
-    // The second kind of warning: a volume is no longer mounted at all. If the service is not deployed, its earlier volumes are found
-    // through the swarm's record of each volume's former users.
-    const unmounted = (deployed ? noLongerMounted : volumesBeforeRemoval(fullName, mounts, swarm))
-      .filter(({ Source }) => !changes.some(({ from }) => from === Source))
-      .flatMap(({ Source }) =>
-        liveCopiesOf(tracked, Source).map(({ Hostname }) =>
-          startsWithoutText(name, Source, Hostname, fullName),
-        ),
-      );
-    return [...new Set([...changedWarnings, ...unmounted])];
+    const mounts = declaredMounts(service, volumes, stack);
+    return serviceWarnings({ name, mounts, dropped }, swarm);
   });
+}
+
+/** Returns the mounts that the Compose file gives a service, without anonymous volumes. A volume's default name is `STACK_KEY`. */
+function declaredMounts(
+  { volumes: mounts = [] }: ComposeService,
+  volumes: NonNullable<ComposeProject['volumes']>,
+  stack: string,
+): readonly NamedMount[] {
+  return mounts.flatMap((mount) => {
+    const { type, source, target: Target = '' } = mount;
+    if (!source) return [];
+    const { external, name = external ? source : `${stack}_${source}` } = volumes[source] ?? {};
+    return { Source: type === 'bind' ? pathOfMount(mount) : name, Target };
+  });
+}
+
+/** Returns one service's warnings: first about volumes that another source replaces, and then about those that nothing replaces. */
+function serviceWarnings(comparison: Comparison, swarm: Swarm): readonly string[] {
+  const { name, mounts } = comparison;
+  const { stack, services, tracked } = swarm;
+  const fullName = `${stack}_${name}`;
+  const deployed = services.find(({ Spec }) => Spec.Name === fullName);
+  const written = deployed ? namedVolumesOf(deployed, swarm) : inheritedVolumes(comparison, swarm);
+  const noLongerMounted = written.filter(
+    ({ Source }) => !mounts.some((mount) => mount.Source === Source),
+  );
+
+  // A replacement at the same target needs a warning only if no node has data for the new source yet.
+  const replacements = changedMounts(noLongerMounted, mounts);
+  const replacedWarnings = replacements
+    .filter(({ to }) => !hasHome(tracked, to))
+    .map((change) => {
+      const host = liveCopiesOf(tracked, change.from)[0]?.Hostname;
+      return `Warning: ${changedMountText(name, change, host && ` on node ${host}`)}.`;
+    });
+
+  // A volume that nothing replaces gets a warning for each node with a live copy.
+  const formerVolumes = deployed ? noLongerMounted : volumesBeforeRemoval(fullName, mounts, swarm);
+  const unmountedWarnings = formerVolumes
+    .filter(({ Source }) => !replacements.some(({ from }) => from === Source))
+    .flatMap(({ Source }) =>
+      liveCopiesOf(tracked, Source).map(({ Hostname }) =>
+        startsWithoutText(name, Source, Hostname, fullName),
+      ),
+    );
+  return [...new Set([...replacedWarnings, ...unmountedWarnings])];
+}
+
+/** Returns the volumes of all dropped services. A new service may be one of them under a new name, and would then need their data. */
+function inheritedVolumes({ mounts, dropped }: Comparison, swarm: Swarm): readonly NamedMount[] {
+  return dropped.flatMap((service) => [
+    ...namedVolumesOf(service, swarm),
+    ...anonymousVolumesOf(service, mounts, swarm),
+  ]);
 }
 
 const liveCopiesOf = (tracked: Swarm['tracked'], name: string): LocalVolume['Copies'] =>

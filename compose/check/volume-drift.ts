@@ -1,6 +1,7 @@
 // The engine ignores the options of an existing volume. This module finds the declared devices and file servers that would therefore not
 // be mounted.
 import { relative } from 'node:path';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import type { ApiMount, ApiService } from '../../domain/model/docker-api.ts';
 import type { Labels } from '../../domain/model/spec.ts';
 import { isTemplate } from '../../domain/spec/template/template.ts';
@@ -11,6 +12,13 @@ import type { StackApi } from '../stack-api.ts';
 import { type ComposeProject, withoutDefaultNames } from '../translate/stack-file.ts';
 
 type DriverConfig = NonNullable<ApiMount['VolumeOptions']>['DriverConfig'];
+
+/** A volume of the Compose file that names a device or a file server in its driver options. */
+interface DeclaredVolume {
+  readonly key: string;
+  readonly name: string;
+  readonly options: Labels;
+}
 
 interface Mismatch {
   readonly declared: string;
@@ -53,21 +61,37 @@ export async function deviceChanges(
   const names = volumes.flatMap(({ name }) => (isTemplate(name) ? [] : name));
   // Queries the nodes for these volumes. `true` also requests each copy's device and file server address.
   const surveyed = await api.survey(names, true);
-  return volumes.flatMap(({ key, name, options }) => {
-    const configs = mounts.get(name)?.map((one) => one.VolumeOptions?.DriverConfig) ?? [];
-    const deployedAddresses = configs.flatMap((config) =>
-      config?.Options ? (serverAddressIn(config.Options) ?? []) : [],
-    );
-    const {
-      Devices = configs.map((config) => config?.Options?.['device'] ?? ''),
-      // A manager of 0.7 reports no addresses, but it does report that no node has the volume.
-      Addresses = Devices.length > 0 ? deployedAddresses : [],
-    } = surveyed.find(({ ID }) => ID === name) ?? {};
-    const device = deviceMismatch(options, Devices);
-    const addr = addressMismatch(options, Addresses);
-    const onlyWarns = !device && deployedAddresses.some((one) => one === addr?.declared);
-    return device || addr ? { key, name, device, addr, onlyWarns, deployed: configs[0] } : [];
+  return volumes.flatMap((volume) => {
+    const configs = mounts.get(volume.name)?.map((one) => one.VolumeOptions?.DriverConfig) ?? [];
+    const report = surveyed.find(({ ID }) => ID === volume.name);
+    return deviceChangeOf(volume, configs, report) ?? [];
   });
+}
+
+/**
+ * Compares one volume's declaration with the existing volume, and returns undefined if they agree.
+ * @param configs The driver and options of each deployed mount of the volume. They stand in for what the report lacks.
+ * @param report What the nodes report about their copies of the volume.
+ */
+function deviceChangeOf(
+  { key, name, options }: DeclaredVolume,
+  configs: readonly DriverConfig[],
+  report: ResponseOf<'volume.survey'>[number] | undefined,
+): DeviceChange | undefined {
+  const deployedDevices = configs.map((config) => config?.Options?.['device'] ?? '');
+  const deployedAddresses = configs.flatMap((config) =>
+    config?.Options ? (serverAddressIn(config.Options) ?? []) : [],
+  );
+  const { Devices: devices = deployedDevices } = report ?? {};
+  // A manager of version 0.7 reports no addresses. Its empty list of devices still shows that no node has the volume.
+  const mayExist = devices.length > 0;
+  const { Addresses: addresses = mayExist ? deployedAddresses : [] } = report ?? {};
+
+  const device = deviceMismatch(options, devices);
+  const addr = addressMismatch(options, addresses);
+  if (!device && !addr) return undefined;
+  const onlyWarns = !device && deployedAddresses.some((one) => one === addr?.declared);
+  return { key, name, device, addr, onlyWarns, deployed: configs[0] };
 }
 
 function deviceMismatch(options: Labels, devices: readonly string[]): Mismatch | undefined {

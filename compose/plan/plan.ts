@@ -1,3 +1,4 @@
+// Turns the recorded requests of a dry run into the rows of a plan, by comparing each request with the object that is deployed now.
 import { startPeriodAdvice } from '../translate/new-defaults.ts';
 import {
   type SpecImage,
@@ -33,6 +34,16 @@ export interface PlanFacts {
   readonly secrets?: ReadonlyMap<string, ContentChange> | undefined;
 }
 
+/** The object that a row is about. */
+interface Subject {
+  readonly step: RehearsedCall;
+  /** The object as it is currently deployed. */
+  readonly found: ApiObject | undefined;
+  readonly name: string;
+  /** Builds the object's row. The suffix follows the object's kind and name. */
+  readonly row: (mark: PlanRow['mark'], suffix?: string, details?: readonly string[]) => PlanRow;
+}
+
 const unknownContent = 'unknown whether its content would change';
 
 /**
@@ -44,52 +55,71 @@ export function planRow(
   step: RehearsedCall,
   found: ApiObject | undefined,
   networks: ReadonlyMap<string, string>,
-  { renewsContents, images, secrets }: PlanFacts = {},
+  facts: PlanFacts = {},
 ): PlanRow | undefined {
-  const { noun, verb, word, body } = step;
-  const given = (body ?? {}) as { readonly Name?: string };
-  // `word` is the ID or name in the request's URL.
-  const name = given.Name ?? found?.Spec?.Name ?? found?.Name ?? word;
-  const row = (mark: PlanRow['mark'], more = '', details: readonly string[] = []): PlanRow => ({
+  const { noun, verb, word: idOrName, body } = step;
+  const requested = (body ?? {}) as { readonly Name?: string };
+  const name = requested.Name ?? found?.Spec?.Name ?? found?.Name ?? idOrName;
+  const row: Subject['row'] = (mark, suffix = '', details = []) => ({
     mark,
-    text: `${noun} ${name}${more}`,
+    text: `${noun} ${name}${suffix}`,
     details,
   });
   if (verb === 'remove') return row('-');
+  const subject = { step, found, name, row };
   if (noun === 'service') {
     try {
-      const before = verb === 'create' ? undefined : specOf(found?.Spec, '', networks);
-      const image = images?.get(name);
-      const resolved = image
-        ? withImage(body, image)
-        : withPreservedDigest(body, found?.Spec)?.spec;
-      const spec = specOf(resolved ?? body, step.apiVersion, networks);
-      // These are the daemon's own validations. They are called for their errors, which become a `!` row below.
-      checkServiceSpec(spec, before);
-      checkServiceLabelNames(spec, before);
-      checkHttpLabels(spec.Labels);
-      envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
-      const advice = startPeriodAdvice(spec);
-      if (!before) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`, advice);
-      const names = new Map([...networks].map(([network, id]) => [id, network]));
-      const planned = renewsContents ? withRenewedSecrets(spec, secrets) : spec;
-      const change = serviceChange(before, withProxyNetwork(planned, before, networks), names);
-      return change && row('~', `: ${change.effect}`, [...change.fields, ...advice]);
+      return serviceRow(subject, networks, facts);
     } catch (error) {
       return row('!', `: ${userMessage(error)}`);
     }
   }
   if (verb === 'create') return row('+');
-  // What remains is an update of a secret or config.
+  return contentUpdateRow(subject, facts);
+}
+
+/** Returns the row for a created or updated service. Throws the error with which the daemon would refuse the spec. */
+function serviceRow(
+  { step, found, name, row }: Subject,
+  networks: ReadonlyMap<string, string>,
+  { renewsContents, images, secrets }: PlanFacts,
+): PlanRow | undefined {
+  const { verb, body, apiVersion } = step;
+  const before = verb === 'create' ? undefined : specOf(found?.Spec, '', networks);
+  const image = images?.get(name);
+  const resolved = image ? withImage(body, image) : withPreservedDigest(body, found?.Spec)?.spec;
+  const spec = specOf(resolved ?? body, apiVersion, networks);
+  validateAsDaemon(spec, before);
+  const advice = startPeriodAdvice(spec);
+  if (!before) return row('+', `: ${spec.TaskTemplate.ContainerSpec.Image}`, advice);
+
+  const networkNames = new Map([...networks].map(([network, id]) => [id, network]));
+  const planned = renewsContents ? withRenewedSecrets(spec, secrets) : spec;
+  const change = serviceChange(before, withProxyNetwork(planned, before, networks), networkNames);
+  return change && row('~', `: ${change.effect}`, [...change.fields, ...advice]);
+}
+
+/** Runs the daemon's own validations, each of which throws for an invalid spec. */
+function validateAsDaemon(spec: ServiceSpec, before: ServiceSpec | undefined): void {
+  checkServiceSpec(spec, before);
+  checkServiceLabelNames(spec, before);
+  checkHttpLabels(spec.Labels);
+  envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
+}
+
+/** Returns the row for an updated secret or config. */
+function contentUpdateRow(
+  { step: { noun, body }, found, name, row }: Subject,
+  { renewsContents, secrets }: PlanFacts,
+): PlanRow | undefined {
   const { Labels, Data } = body as NonNullable<ApiObject['Spec']>;
   // The API never shows a secret's data, so only the manager can compare it. A secret with a driver has no data to compare.
-  // `content` is undefined if the manager has not compared the secret.
-  const content = noun === 'secret' && Data ? secrets?.get(name) : shownContentChange(found, Data);
+  const isComparedByManager = noun === 'secret' && Boolean(Data);
+  const content = isComparedByManager ? secrets?.get(name) : shownContentChange(found, Data);
   const hasOtherLabels = !sameData(Labels ?? {}, found?.Spec?.Labels ?? {});
-  if (content === undefined)
-    return hasOtherLabels
-      ? row('~', `: labels; ${unknownContent}`)
-      : row('?', `: ${unknownContent}`);
+  // The content is undefined if the manager has not compared the secret.
+  if (content === undefined && hasOtherLabels) return row('~', `: labels; ${unknownContent}`);
+  if (content === undefined) return row('?', `: ${unknownContent}`);
   if (content !== 'unchanged' && !renewsContents)
     return row('!', `: content is immutable; rename it, or use natswarm ${noun} update`);
   if (content === 'changed') return row('~', ': new content; the tasks that use it are replaced');

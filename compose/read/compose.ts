@@ -1,3 +1,4 @@
+// Reads Compose projects by running `docker compose config`, which merges the files, interpolates variables and prints the result as JSON.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Outcome, type ProcessOptions, runProcess } from '../../lib/process.ts';
@@ -55,7 +56,8 @@ export async function findCompose(): Promise<Program> {
       stdout: '',
     }));
     if (code !== 0) continue;
-    if (!/^v?(?:1\.|2\.(?:1?\d|2[0-5])\.)/.test(stdout)) return program;
+    const isTooOld = /^v?(?:1\.|2\.(?:1?\d|2[0-5])\.)/.test(stdout);
+    if (!isTooOld) return program;
     found = `and ${program.join(' ')} is version ${stdout.trim()}`;
   }
   throw new Error(
@@ -83,16 +85,12 @@ export async function readProject(
     ...profile.flatMap((one) => ['--profile', one]),
     ...(name === undefined ? [] : ['--project-name', composeName(name)]),
   ];
-  const { code, stdout, stderr } = await run(
-    compose,
-    [...envFileArgs, ...projectArgs, ...printConfigArgs],
-    {
-      input,
-    },
-  );
-  const lines = stderr.split('\n').flatMap((line) => plainLine(line));
-  if (code !== 0) throw new Error(plainError(lines.join('\n'), code));
+  const configArgs = [...envFileArgs, ...projectArgs, ...printConfigArgs];
+  const { code, stdout, stderr } = await run(compose, configArgs, { input });
+  const messages = plainLines(stderr);
+  if (code !== 0) throw new Error(plainError(messages.join('\n'), code));
   let project = JSON.parse(stdout) as ComposeProject;
+
   // Compose drops the secrets that only the proxy's route labels name, because it takes them for unused. A further run recovers them.
   if (routeSecretsIn(project).length > 0) {
     const read = async (...args: readonly string[]): Promise<ComposeProject | undefined> => {
@@ -101,40 +99,44 @@ export async function readProject(
     };
     let withUnusedSecrets = await read(...projectArgs, '--all-resources', ...printConfigArgs);
     if (withUnusedSecrets === undefined) {
-      // Compose 2.26 prints unused secrets only without interpolation. So read their raw definitions, and write a temporary project that
-      // uses those secrets, for Compose to interpolate.
-      const named = [...projectArgs, '--project-name', project.name ?? ''];
-      const raw = await read(...named, ...printConfigArgs, '--no-interpolate');
+      // Compose 2.26 prints unused secrets only without interpolation. So their raw definitions are read, and then interpolated as part of
+      // a temporary project that uses them.
+      const namedArgs = [...projectArgs, '--project-name', project.name ?? ''];
+      const raw = await read(...namedArgs, ...printConfigArgs, '--no-interpolate');
+      const secretsProject = usingRouteSecrets(project, raw?.secrets, projectDir);
       const secretsFile = join(scratchDir, 'secrets.json');
-      writeFileSync(
-        secretsFile,
-        JSON.stringify(usingRouteSecrets(project, raw?.secrets, projectDir)),
-      );
-      withUnusedSecrets = await read(
-        '--project-directory',
-        projectDir,
-        '--file',
-        secretsFile,
-        ...printConfigArgs,
-      );
+      writeFileSync(secretsFile, JSON.stringify(secretsProject));
+      withUnusedSecrets = await read(...printTemporaryArgs(secretsFile, projectDir));
     }
     project = withRouteSecrets(project, { ...withUnusedSecrets?.secrets, ...project.secrets });
   }
+
+  // Compose does not print the values of the variables that secrets and configs name in `environment`. A further run gets them.
   const variables = variablesOf(project);
-  if (variables.length === 0) return { project, values: {}, projectDir, warnings: lines };
-  // Compose does not print the values of the variables that secrets and configs name in `environment`. To get them by Compose's own rules,
-  // it is given a dummy file that interpolates each one, with the same project directory and environment files.
+  if (variables.length === 0) return { project, values: {}, projectDir, warnings: messages };
   const valuesFile = join(scratchDir, 'values.json');
+  writeFileSync(valuesFile, JSON.stringify(valuesProject(variables)));
+  const valuesArgs = [...envFileArgs, ...printTemporaryArgs(valuesFile, projectDir)];
+  const values = valuesIn(await run(compose, valuesArgs));
+  return { project, values, projectDir, warnings: messages };
+}
+
+/** Returns the arguments that print a temporary Compose file. It gets the real project's directory, and therefore the same `.env` file. */
+function printTemporaryArgs(file: string, projectDir: string): readonly string[] {
+  return ['--project-directory', projectDir, '--file', file, ...printConfigArgs];
+}
+
+/** Returns a dummy project that makes Compose interpolate each variable by its own rules, and fail if one is not set. */
+function valuesProject(variables: readonly string[]): object {
   const texts = variables.map((one) => [one, `\${${one}?a secret or config needs it}`]);
-  const valuesProject = { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
-  writeFileSync(valuesFile, JSON.stringify(valuesProject));
-  const place = ['--project-directory', projectDir, '--file', valuesFile];
-  const filled = await run(compose, [...envFileArgs, ...place, ...printConfigArgs]);
-  if (filled.code !== 0) throw new Error(filled.stderr.split('\n').flatMap(plainLine).join('\n'));
-  const { 'x-values': values } = JSON.parse(filled.stdout) as {
-    readonly 'x-values': Readonly<Record<string, string>>;
-  };
-  return { project, values, projectDir, warnings: lines };
+  return { name: 'values', services: {}, 'x-values': Object.fromEntries(texts) };
+}
+
+/** Returns the variables' values from Compose's output for `valuesProject`. Throws Compose's error if it has failed. */
+function valuesIn({ code, stdout, stderr }: Outcome): ReadProject['values'] {
+  if (code !== 0) throw new Error(plainLines(stderr).join('\n'));
+  const printed = JSON.parse(stdout) as { readonly 'x-values': ReadProject['values'] };
+  return printed['x-values'];
 }
 
 /** The timeout for reading the files a second time, ms. A named pipe may never deliver its content again. */
@@ -167,6 +169,8 @@ const composeName = (stack: string): string =>
     .replaceAll(/[^a-z0-9_-]/g, '-')
     .replace(/^[_-]+/, '') || 'stack';
 
+const plainLines = (log: string): readonly string[] => log.split('\n').flatMap(plainLine);
+
 /** Takes the message out of a line of Compose's log. */
 function plainLine(line: string): readonly string[] {
   const message = / level=\w+ msg="(.*)"$/.exec(line)?.[1];
@@ -175,11 +179,14 @@ function plainLine(line: string): readonly string[] {
 }
 
 /** Returns Compose's error message, extended with the searched directory or the offending line. */
-const plainError = (output: string, code: number | null): string =>
-  output.replace(
+function plainError(output: string, code: number | null): string {
+  const explained = output.replace(
     'no configuration file provided: not found',
     `no compose.yaml in ${process.cwd()} or its parent directories; specify a file with --file`,
-  ) + lineIn(output) || `docker compose config exited with code ${code}`;
+  );
+  const message = explained + lineIn(output);
+  return message || `docker compose config exited with code ${code}`;
+}
 
 /** Quotes the line that a parse error refers to, with tabs and non-breaking spaces made visible. Returns '' if there is none. */
 function lineIn(output: string): string {
@@ -194,11 +201,12 @@ function lineIn(output: string): string {
 const usualNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 
 /** Returns the project directory: that of the first Compose file, where Compose also reads `.env`. */
-function projectDirOf([
-  first = process.env['COMPOSE_FILE']?.split(process.env['COMPOSE_PATH_SEPARATOR'] || ':')[0],
-]: readonly string[]): string {
+function projectDirOf(files: readonly string[]): string {
+  const separator = process.env['COMPOSE_PATH_SEPARATOR'] || ':';
+  const first = files[0] ?? process.env['COMPOSE_FILE']?.split(separator)[0];
   if (first === '-') return process.cwd();
   if (first !== undefined) return dirname(resolve(first));
+  // Without a named file, Compose searches the working directory and its parents.
   for (let dir = process.cwd(); ; dir = dirname(dir)) {
     if (usualNames.some((name) => existsSync(join(dir, name)))) return dir;
     if (dir === dirname(dir)) return process.cwd();

@@ -25,19 +25,18 @@ export async function waitForConvergence(
 ): Promise<void> {
   const narrator = new Narrator(printLine);
   let previousResult = '';
-  let [resultSince, lastPollAt, deadline] = [Date.now(), Date.now(), Date.now() + limitMs];
+  let resultSince = Date.now();
+  let lastPollAt = Date.now();
+  let deadline = Date.now() + limitMs;
   await poll(async () => {
     const { all, isDraining } = await progress(api, goal);
-    // as in a release, the time limit stands still while old tasks finish their requests
+    // The time in which old tasks finish their requests (draining) does not count towards the limit.
     if (isDraining) deadline += Date.now() - lastPollAt;
     lastPollAt = Date.now();
     narrator.show(all);
     const unfinished = all.filter(([, { state }]) => state !== 'done');
     const failed = unfinished.filter(([, { state }]) => state === 'failed');
-    // A deploy fails with its first failed service. A rollback goes on until no other service is still converging.
-    const hasFailed =
-      failed.length > 0 && (!goal.isRollback || failed.length === unfinished.length);
-    const currentResult = hasFailed ? 'failed' : unfinished.length === 0 ? 'done' : 'waiting';
+    const currentResult = resultOf(unfinished, failed, goal);
     if (currentResult !== previousResult) resultSince = Date.now();
     previousResult = currentResult;
     const isStable = currentResult !== 'waiting' && Date.now() - resultSince >= stableMs;
@@ -49,6 +48,19 @@ export async function waitForConvergence(
       );
     return undefined;
   });
+}
+
+/** Returns the stack's overall result at one poll. The failed services are a subset of the unfinished ones. */
+function resultOf(
+  unfinished: readonly NamedProgress[],
+  failed: readonly NamedProgress[],
+  { isRollback }: Goal,
+): 'done' | 'waiting' | 'failed' {
+  if (unfinished.length === 0) return 'done';
+  if (failed.length === 0) return 'waiting';
+  // A deploy fails with its first failed service. A rollback goes on until no other service is still converging.
+  const areOthersConverging = failed.length < unfinished.length;
+  return isRollback && areOthersConverging ? 'waiting' : 'failed';
 }
 
 /** Returns each service's progress. If no manager responds, it reports the swarm as waiting, because the stack has not failed. */

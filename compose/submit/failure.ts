@@ -27,6 +27,123 @@ const shownMax = { services: 3, tasks: 3, lineLength: 500 } as const;
 
 type Service = ApiService & { readonly Spec: ServiceSpec };
 
+/** The state of a stack after its deploy has failed. */
+interface FailedStack {
+  readonly name: string;
+  /** The failing services, each with the text of its problem. */
+  readonly failing: readonly NamedProgress[];
+  /** All deployed services, failing or not. */
+  readonly services: readonly Service[];
+  readonly tasks: readonly ApiTask[];
+}
+
+/**
+ * Returns the report of a failed deploy. A failing service is either "blocked", if it only waits for another failing service, or a "cause".
+ * For example, if `db` crashes and `web` depends on it, `db` is the cause and `web` is blocked. The report has these parts:
+ * 1. A headline that names the causes.
+ * 2. One line with the problem of each failing service, blocked or not.
+ * 3. The logs and health check output of the first causes.
+ * 4. Advice about `depends_on`, if a blocked service waits for a dependency that is still starting.
+ * 5. The commands that show more about the first cause.
+ * @param outcome The end of the headline, such as "cannot be reached".
+ * @param failing The failing services, each with the text of its problem.
+ */
+export async function failureReport(
+  api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
+  outcome: string,
+  failing: readonly NamedProgress[],
+): Promise<string> {
+  // Errors are ignored here, because the report is needed most when the swarm does not respond.
+  const [services, tasks] = await Promise.all([
+    api.list<Service>('services').catch(() => []),
+    api.list<ApiTask>('tasks').catch(() => []),
+  ]);
+  const stack: FailedStack = { name: api.stack, failing, services, tasks };
+  const failingNames = failing.map(([name]) => name);
+  const unblocked = failingNames.filter((name) => !isBlocked(name, stack));
+  // If all failing services are blocked, they all count as causes.
+  const causes = unblocked.length > 0 ? unblocked : failingNames;
+  const details = causes.slice(0, shownMax.services).map((name) => detailLines(api, name, stack));
+  const waiting = failingNames.find(
+    (name) => isBlocked(name, stack) && hasStartingDependency(name, stack),
+  );
+  const [first = 'SERVICE'] = causes;
+  return [
+    `${causes.join(', ')} ${outcome}:`,
+    ...failing.map(([name, { text }]) => `  ${namedLine(name, text)}`),
+    ...(await Promise.all(details)).flat(),
+    ...(waiting ? [orderAdvice(waiting)] : []),
+    `Run "docker service logs ${shellWord(first)}" or "docker service ps --no-trunc ${shellWord(first)}" for details.`,
+  ].join('\n');
+}
+
+/** Returns the deployed service with this full name. Returns undefined for the name of a node, a site or the swarm. */
+const serviceNamed = (name: string, { services }: FailedStack): Service | undefined =>
+  services.find(({ Spec }) => Spec.Name === name);
+
+/** Reports whether a service is failing. The name may have the stack's prefix or not. */
+const isFailing = (name: string | undefined, stack: FailedStack): boolean =>
+  stack.failing.some(([fullName]) => fullName === name || fullName === `${stack.name}_${name}`);
+
+/** Reports whether a failing service has not started only because it waits for another failing service. */
+function isBlocked(name: string, stack: FailedStack): boolean {
+  const service = serviceNamed(name, stack);
+  if (service === undefined) return false;
+  const newTasks = tasksOfDeploy(service, stack.tasks);
+
+  // The members of a replicated database are updated one at a time, so a member without new tasks is still waiting for its turn.
+  const awaitsItsTurn = isMemberSpec(service.Spec) && newTasks.length === 0;
+  if (awaitsItsTurn) return hasFailingUpdatedMember(service, stack);
+
+  const needsFailingService = namesNeededBy(service.Spec).some((one) => isFailing(one, stack));
+  if (!needsFailingService) return false;
+  return newTasks.every(({ NodeID, Status }) => !NodeID || Status.State === 'pending');
+}
+
+/** Reports whether the deploy has already given new tasks to a member of the same replicated database, and that member is failing. */
+function hasFailingUpdatedMember(member: Service, stack: FailedStack): boolean {
+  return stack.services.some(
+    (peer) =>
+      isFailing(peer.Spec.Name, stack) &&
+      quorumOf(peer.Spec) === quorumOf(member.Spec) &&
+      tasksOfDeploy(peer, stack.tasks).length > 0,
+  );
+}
+
+/** Reports whether a dependency of the service is still starting. If it needs that service to become healthy, both wait forever. */
+function hasStartingDependency(name: string, stack: FailedStack): boolean {
+  const dependencies = startsAfter(serviceNamed(name, stack)?.Spec.Labels ?? {});
+  return dependencies.some((dependency) => {
+    const id = serviceNamed(`${stack.name}_${dependency}`, stack)?.ID;
+    return stack.tasks.some(
+      ({ ServiceID, Status }) => ServiceID === id && Status.State === 'starting',
+    );
+  });
+}
+
+/** Returns a service's last log lines, the output of its failed health check, and advice if one of its tasks was unhealthy. */
+async function detailLines(
+  api: Pick<StackApi, 'host' | 'logs'>,
+  name: string,
+  stack: FailedStack,
+): Promise<readonly string[]> {
+  const service = serviceNamed(name, stack);
+  if (service === undefined) return [];
+  const newTasks = tasksOfDeploy(service, stack.tasks);
+  const assignedIds = newTasks.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
+  const [logLines, health] = await Promise.all([
+    api.logs(assignedIds.slice(0, shownMax.tasks), excerptLines.read),
+    healthLines(api, name, newTasks),
+  ]);
+  const excerpt = excerptOf(logLines.map(cleaned)).map(indented);
+  const wasUnhealthy = newTasks.some(({ Status }) => Status.Reason === 'unhealthy');
+  return [
+    ...(excerpt.length === 0 ? [] : [`Last log lines of ${name}:`, ...excerpt]),
+    ...health,
+    ...(wasUnhealthy ? [healthAdvice(name)] : []),
+  ];
+}
+
 /**
  * Returns the service's tasks that the deploy created, newest first. If some of them have exited, only the exited tasks are returned,
  * because the other tasks are healthy or were created by a rollback.
@@ -36,13 +153,13 @@ function tasksOfDeploy(
   all: readonly ApiTask[],
 ): readonly ApiTask[] {
   const since = Date.parse(UpdateStatus?.StartedAt ?? JobStatus?.LastExecution ?? '') || 0;
-  const own = all
+  const newTasks = all
     .filter(({ ServiceID, CreatedAt }) => ServiceID === ID && Date.parse(CreatedAt) >= since)
     .sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
-  const ended = own.filter(({ Status }) =>
+  const exited = newTasks.filter(({ Status }) =>
     ['failed', 'rejected', 'complete'].includes(Status.State),
   );
-  return ended.length > 0 ? ended : own;
+  return exited.length > 0 ? exited : newTasks;
 }
 
 /** Returns the services that a service waits for: its dependencies, its pre-update job, its owner as a sidecar, and its `volumes_from`. */
@@ -86,88 +203,4 @@ async function healthLines(
     .filter(Boolean);
   if (lines.length === 0) return [`${title}, and printed nothing.`];
   return [`${title}:`, ...excerptOf(lines).map(indented)];
-}
-
-/**
- * Returns the report of a failed deploy. Its parts, in order:
- * - A headline that names the services that caused the failure (`causes`). These are the failing services that are not "blocked". A blocked
- *   service only waits for another failing service. If all failing services are blocked, they all count as causes.
- * - One line with the problem of each failing service, blocked or not.
- * - For the first three causes: the last log lines, the output of a failed health check, and advice if a task was unhealthy.
- * - Advice about `depends_on`, if a blocked service waits for a dependency that is still starting.
- * - The commands that show details of the first cause.
- * @param outcome The end of the headline, such as "cannot be reached".
- * @param services The failing services, each with the text of its problem.
- */
-export async function failureReport(
-  api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
-  outcome: string,
-  services: readonly NamedProgress[],
-): Promise<string> {
-  // Errors are ignored here, because the report is needed most when the swarm does not respond.
-  const [deployedServices, tasks] = await Promise.all([
-    api.list<Service>('services').catch(() => []),
-    api.list<ApiTask>('tasks').catch(() => []),
-  ]);
-  // An entry of `services` may also name a node, a site or the swarm itself. This returns undefined for such an entry.
-  const serviceOf = (name: string) => deployedServices.find(({ Spec }) => Spec.Name === name);
-  // Accepts a full service name, or a name without the stack's prefix.
-  const isFailing = (name: string | undefined): boolean =>
-    services.some(([one]) => one === name || one === `${api.stack}_${name}`);
-  // Reports whether `peer` is a failing member of the same replicated database (a "quorum") that the deploy has already given new tasks.
-  const hasTriedFirst = (peer: Service, { Spec }: Service): boolean =>
-    isFailing(peer.Spec.Name) &&
-    quorumOf(peer.Spec) === quorumOf(Spec) &&
-    tasksOfDeploy(peer, tasks).length > 0;
-  // A service is blocked in two cases:
-  // - It is a database member without new tasks, and another member that was updated first is failing.
-  // - It needs a failing service (`namesNeededBy`), and all of its own new tasks are still unassigned or pending.
-  const isBlocked = ([name]: NamedProgress): boolean => {
-    const service = serviceOf(name);
-    if (service && isMemberSpec(service.Spec) && tasksOfDeploy(service, tasks).length === 0)
-      return deployedServices.some((peer) => hasTriedFirst(peer, service));
-    if (service === undefined || !namesNeededBy(service.Spec).some(isFailing)) return false;
-    return tasksOfDeploy(service, tasks).every(
-      ({ NodeID, Status }) => !NodeID || Status.State === 'pending',
-    );
-  };
-  const causes = services.every(isBlocked) ? services : services.filter((one) => !isBlocked(one));
-  const names = causes.map(([name]) => name);
-  const details = names.slice(0, shownMax.services).map(async (name) => {
-    const service = serviceOf(name);
-    if (service === undefined) return [];
-    const own = tasksOfDeploy(service, tasks);
-    const ids = own.flatMap(({ ID, NodeID }) => (NodeID && ID) || []);
-    const [lines, health] = await Promise.all([
-      api.logs(ids.slice(0, shownMax.tasks), excerptLines.read),
-      healthLines(api, name, own),
-    ]);
-    const excerpt = excerptOf(lines.map(cleaned)).map(indented);
-    return [
-      ...(excerpt.length === 0 ? [] : [`Last log lines of ${name}:`, ...excerpt]),
-      ...health,
-      ...(own.some(({ Status }) => Status.Reason === 'unhealthy') ? [healthAdvice(name)] : []),
-    ];
-  });
-  const isStarting = (name: string): boolean =>
-    tasks.some(
-      ({ ServiceID, Status }) => ServiceID === serviceOf(name)?.ID && Status.State === 'starting',
-    );
-  // Finds a blocked service whose dependency is still starting. If the dependency needs that service to become healthy, both wait forever.
-  const [waiting] =
-    services.find(
-      (one) =>
-        isBlocked(one) &&
-        startsAfter(serviceOf(one[0])?.Spec.Labels ?? {}).some((other) =>
-          isStarting(`${api.stack}_${other}`),
-        ),
-    ) ?? [];
-  const [first = 'SERVICE'] = names;
-  return [
-    `${names.join(', ')} ${outcome}:`,
-    ...services.map(([name, { text }]) => `  ${namedLine(name, text)}`),
-    ...(await Promise.all(details)).flat(),
-    ...(waiting ? [orderAdvice(waiting)] : []),
-    `Run "docker service logs ${shellWord(first)}" or "docker service ps --no-trunc ${shellWord(first)}" for details.`,
-  ].join('\n');
 }

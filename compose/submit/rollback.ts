@@ -64,36 +64,54 @@ export async function rollBack(
   printLine: (line: string) => void,
 ): Promise<readonly string[]> {
   const failures: string[] = [];
+  // A failed step is recorded, and the rollback continues.
   const step = (name: string, result: string, work: Promise<unknown>): Promise<unknown> =>
     work.then(
       () => printLine(`${name}: ${result}`),
       (error: unknown) => failures.push(`${name}: ${errorText(error)}`),
     );
-  const old = new Map(before.services.map((service) => [service.ID, service.Spec]));
-  // The order frees ports before they are needed: new services are removed first, then the services that publish ports now are restored.
-  // The remaining services come last, because their old specs may need those ports back.
-  const rank = ({ ID, Spec }: ApiService): number =>
-    !old.has(ID) ? 0 : Spec.EndpointSpec?.Ports?.length ? 1 : 2;
-  for (const { ID, Spec } of (await api.list<ApiService>('services')).toSorted(
-    (a, b) => rank(a) - rank(b),
-  )) {
-    const spec = old.get(ID);
-    if (spec === undefined)
+
+  const oldSpecs = new Map(before.services.map((service) => [service.ID, service.Spec]));
+  const services = await api.list<ApiService>('services');
+  for (const { ID, Spec } of inRollbackOrder(services, oldSpecs)) {
+    const oldSpec = oldSpecs.get(ID);
+    if (oldSpec === undefined)
       await step(Spec.Name, 'removed', api.sendRequest('DELETE', `/services/${ID}`));
-    else if (!isSameSpec(spec, Spec)) await step(Spec.Name, 'restored', restore(api, ID, spec));
+    else if (!isSameSpec(oldSpec, Spec))
+      await step(Spec.Name, 'restored', restore(api, ID, oldSpec));
   }
+
   for (const noun of nonServiceKinds)
     for (const object of await api.list<ApiObject>(noun)) {
       const Name = nameOf(object);
-      const id = before.others.get(`${noun}/${Name}`);
-      // A secret or config with another ID has got new content. This request makes the old version current again, and updates no service.
-      const request = { spec: { Name }, noRoll: true, restore: id, deploy: true };
-      if (id === undefined) await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
-      else if (id === idOf(object)) continue;
-      else if (noun === 'networks') failures.push(`${Name}: the network was recreated`);
-      else await step(Name, 'restored', api.call(rotations[noun], request));
+      const oldId = before.others.get(`${noun}/${Name}`);
+      if (oldId === idOf(object)) continue;
+      if (oldId === undefined) {
+        await step(Name, 'removed', remove(api, `/${noun}/${idOf(object)}`));
+      } else if (noun === 'networks') {
+        failures.push(`${Name}: the network was recreated`);
+      } else {
+        // A secret or config with another ID has new content. This request makes the old version current again, and updates no service.
+        const request = { spec: { Name }, noRoll: true, restore: oldId, deploy: true };
+        await step(Name, 'restored', api.call(rotations[noun], request));
+      }
     }
   return failures;
+}
+
+/**
+ * Sorts services so that a rollback frees ports before it needs them. New services come first, and then those that publish ports now.
+ * The remaining services come last, because their old specs may need those ports back.
+ */
+function inRollbackOrder(
+  services: readonly ApiService[],
+  oldSpecs: ReadonlyMap<string, ApiService['Spec']>,
+): readonly ApiService[] {
+  const rank = ({ ID, Spec }: ApiService): number => {
+    if (!oldSpecs.has(ID)) return 0;
+    return Spec.EndpointSpec?.Ports?.length ? 1 : 2;
+  };
+  return services.toSorted((a, b) => rank(a) - rank(b));
 }
 
 /**
@@ -102,13 +120,9 @@ export async function rollBack(
  */
 async function restore(api: StackApi, id: string, spec: ApiService['Spec']): Promise<void> {
   const present = await api.get<ApiService>(`/services/${id}`);
-  if (!isSameSpec(spec, present.Spec))
-    await update(
-      api,
-      present,
-      spec,
-      isSameSpec(spec, present.PreviousSpec) ? '&rollback=previous' : '',
-    );
+  if (isSameSpec(spec, present.Spec)) return;
+  const query = isSameSpec(spec, present.PreviousSpec) ? '&rollback=previous' : '';
+  await update(api, present, spec, query);
 }
 
 /** Deletes an object, retrying for 30 s, because a network stays in use until the last task of the removed services has exited. */
