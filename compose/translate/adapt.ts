@@ -24,7 +24,12 @@ import { refuseTemplateDependencies } from '../check/job-templates.ts';
 import { mapped } from './supported-fields.ts';
 import { withFieldsLabelled } from './labelled-fields.ts';
 import { type PreDeployState, leftBehindWarnings } from '../check/left-behind.ts';
-import { knownDirectories, resolvedPath, withKnownSources } from '../read/linked-sources.ts';
+import {
+  type KnownDirectory,
+  knownDirectories,
+  resolvedPath,
+  withKnownSources,
+} from '../read/linked-sources.ts';
 import { type DeclaredNetworks, type NetworkDrift, networkDrifts } from '../check/network-drift.ts';
 import {
   withEntrypointCleared,
@@ -34,13 +39,19 @@ import {
 } from './new-defaults.ts';
 import { type Portable, withPortableMounts } from './portable-mounts.ts';
 import type { DeployedStack } from '../check/replacements.ts';
+import type { ComposeService } from './service.ts';
 import type { StackApi } from '../stack-api.ts';
 import { type ComposeProject, stackNetworks } from './stack-file.ts';
 import { deployedAs, runsOnAnyNode, withDataPlaced } from './stateful.ts';
 import { withSwarmNames } from './swarm-names.ts';
 import { switchedVolumeWarnings } from '../check/switched-volumes.ts';
 import { refuseRisks, risksIn } from '../check/unsafe.ts';
-import { deviceChanges, deviceChangeText, withDeployedDevices } from '../check/volume-drift.ts';
+import {
+  type DeviceChange,
+  deviceChanges,
+  deviceChangeText,
+  withDeployedDevices,
+} from '../check/volume-drift.ts';
 import { withVolumesFrom } from './volumes-from.ts';
 
 export interface AdaptOptions {
@@ -74,11 +85,8 @@ export async function adaptProject(
 ): Promise<Adapted> {
   const { nodes, isLocal, tracked, allowUnsafe, holdsNothing, warn } = options;
   const { stack } = api;
-  refuseTemplateDependencies(read.services ?? {});
-  refuseDependencyCycle(read.services ?? {});
-  const renamedProject = withSwarmNames(read, stack);
-  requireStorable(renamedProject);
-  for (const name of Object.keys(renamedProject.services ?? {})) requireShortName(stack, name);
+  const renamedProject = validatedAndRenamed(read, stack);
+
   const [info, swarm, services, tasks, networks] = await Promise.all([
     api.get<ApiInfo>('/info'),
     api.get<ApiObject & { readonly TrafficEncrypted?: boolean }>('/swarm'),
@@ -95,12 +103,11 @@ export async function adaptProject(
   const here = nodes.find(({ ID }) => isLocal && ID === info.Swarm.NodeID);
   const hasDefaultPolicy = volumePolicyIn(swarm.Spec?.Labels ?? {}) !== undefined;
   const target = { stack, projectDir, here, nodes, hasDefaultPolicy, services, tasks, warn };
+
   // Each `with…` step returns a changed project. First, ports get default addresses, and existing volumes keep their deployed devices.
   const withAddresses = await withEngineAddresses(api, renamedProject, services);
-  const withSharedVolumes = withVolumesFrom(
-    withDefaultAddresses(withDeployedDevices(withAddresses, devices)),
-    target,
-  );
+  const withDevices = withDeployedDevices(withAddresses, devices);
+  const withSharedVolumes = withVolumesFrom(withDefaultAddresses(withDevices), target);
   // Bind mounts of project paths become volumes, configs and secrets where the nodes lack the project directory.
   const portable = withPortableMounts(withDeployedExternals(withSharedVolumes, target), {
     ...target,
@@ -110,38 +117,67 @@ export async function adaptProject(
   });
   // Constraints and labels keep services with their data, and labels stand in for the Compose fields that stack files lack.
   const placed = withFieldsLabelled(withDataPlaced(portable.project, target), target);
-  // The stack's tracked directories on this machine. `withKnownSources` keeps a mount on such a path if both lead to the same directory.
-  const known = knownDirectories(tracked, stack, here?.ID);
-  // These steps make each service behave as under Compose. They take the deployed service into account, to keep its present settings.
-  const completed = mapped(placed.services ?? {}, (service, name) => {
-    const deployed = deployedAs(target, name);
-    const named = withOwnName(service, deployed);
-    const started = withEntrypointCleared(withStartPeriod(named, deployed), deployed);
-    const mounted = withTmpfsOptions(started, deployed);
-    return withExecutableConfigs(
-      withKnownSources(mounted, deployed, known),
-      deployed,
-      renamedProject,
-    );
-  });
+  const trackedDirs = knownDirectories(tracked, stack, here?.ID);
+  const completed = mapped(placed.services ?? {}, (service, name) =>
+    withComposeBehaviour(service, deployedAs(target, name), trackedDirs, renamedProject),
+  );
   const project = { ...placed, services: withDirectoriesListed(completed, projectDir) };
   if (!allowUnsafe) refuseMounts(clientMounts(project, options.clientDirs, portable.obstacles));
+
   // The project is complete. The rest checks it against the swarm's present state.
   const resolve = (path: string): string =>
-    here && isAbsolute(path) ? resolvedPath(path, known) : path;
+    here && isAbsolute(path) ? resolvedPath(path, trackedDirs) : path;
   const preDeployState = { ...target, tracked, resolve, holdsNothing };
   if (!allowUnsafe) await refuseEmptyDirectories(api, project, portable.volumes, preDeployState);
   await refuseAbsentVolumes(api, project, preDeployState);
+  // This check comes last: its error suggests --allow-unsafe, which must not override a refusal that the user has not seen.
+  reportRisks(project, devices, drifts, options);
+  for (const line of warningsOf(project, preDeployState)) warn(line);
+  return { project, volumes: portable.volumes, deployed: { services, tasks }, drifts };
+}
+
+/** Returns the project with names that are valid in a swarm. Throws for the errors that can be found without querying the swarm. */
+function validatedAndRenamed(project: ComposeProject, stack: string): ComposeProject {
+  refuseTemplateDependencies(project.services ?? {});
+  refuseDependencyCycle(project.services ?? {});
+  const renamed = withSwarmNames(project, stack);
+  requireStorable(renamed);
+  for (const name of Object.keys(renamed.services ?? {})) requireShortName(stack, name);
+  return renamed;
+}
+
+/**
+ * Makes a service behave as under Compose. Each step takes the deployed service into account, to keep its present settings.
+ * @param trackedDirs The stack's tracked directories on this machine. A mount stays on such a path if both lead to the same directory.
+ */
+function withComposeBehaviour(
+  given: ComposeService,
+  deployed: ApiService | undefined,
+  trackedDirs: readonly KnownDirectory[],
+  project: ComposeProject,
+): ComposeService {
+  let service = withOwnName(given, deployed);
+  service = withStartPeriod(service, deployed);
+  service = withEntrypointCleared(service, deployed);
+  service = withTmpfsOptions(service, deployed);
+  service = withKnownSources(service, deployed, trackedDirs);
+  return withExecutableConfigs(service, deployed, project);
+}
+
+/** Throws if a declared protection or volume device would not be in force, unless that is allowed. Otherwise it warns about the risks. */
+function reportRisks(
+  project: ComposeProject,
+  devices: readonly DeviceChange[],
+  drifts: readonly NetworkDrift[],
+  { allowUnsafe, warn }: AdaptOptions,
+): void {
   const { refused = [], warned = [] } = Object.groupBy(devices, ({ onlyWarns }) =>
     onlyWarns ? 'warned' : 'refused',
   );
   const risks = [...risksIn(project), ...refused.map(deviceChangeText)];
   const unprotected = drifts.flatMap(({ text, lacksProtection }) => (lacksProtection ? text : []));
-  // This check comes last: its error suggests --allow-unsafe, which must not override a refusal that the user has not seen.
   if (!allowUnsafe) refuseRisks([...risks, ...unprotected]);
   for (const line of [...risks, ...warned.map(deviceChangeText)]) warn(`Warning: ${line}`);
-  for (const line of warningsOf(project, preDeployState)) warn(line);
-  return { project, volumes: portable.volumes, deployed: { services, tasks }, drifts };
 }
 
 function warningsOf(project: ComposeProject, preDeployState: PreDeployState): readonly string[] {
@@ -176,11 +212,11 @@ export async function stackWarnings(api: StackApi): Promise<ReadonlySet<string>>
     api.call('service.health', { stack: api.stack }),
     api.call('volume.list', {}),
   ]);
-  const own = new Set(Services.map(({ Name }) => Name));
+  const serviceNames = new Set(Services.map(({ Name }) => Name));
   return new Set([
     ...Services.flatMap(({ Warnings }) => Warnings),
     ...volumes.flatMap(({ Copies, Warnings }) =>
-      Copies.some(({ Users }) => Users.some((name) => own.has(name))) ? Warnings : [],
+      Copies.some(({ Users }) => Users.some((name) => serviceNames.has(name))) ? Warnings : [],
     ),
   ]);
 }

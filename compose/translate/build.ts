@@ -1,6 +1,7 @@
 /*
- * Builds a project's images. Another deploy may move an image's tag at any time, so each build also gets a temporary tag that only this
- * command knows.
+ * Builds a project's images with Docker Compose, in rounds, so that a base image is built before the images that use it. Another deploy
+ * may move an image's tag at any time, so each build also gets a temporary tag that only this command knows. That tag reveals the build's
+ * image ID, from which the image gets the name that is deployed. The temporary tag is then removed.
  */
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/client.ts';
@@ -49,9 +50,10 @@ async function requireOwnBase(
   base: string,
   builds: readonly Build[],
 ): Promise<void> {
-  const own = builds.filter(({ image }) => shortImageName(image) === base);
-  const { Id } = await client.get<ApiImage>(`/images/${base}/json`);
-  if (own.length > 0 && own.every(({ id }) => id !== Id))
+  const baseBuilds = builds.filter(({ image }) => shortImageName(image) === base);
+  const { Id: taggedId } = await client.get<ApiImage>(`/images/${base}/json`);
+  const hasTagMoved = baseBuilds.length > 0 && baseBuilds.every(({ id }) => id !== taggedId);
+  if (hasTagMoved)
     throw new Error(
       `another build has replaced the base image ${base} meanwhile; nothing was deployed. Deploy again`,
     );
@@ -113,8 +115,11 @@ async function buildTogether(
   }
 }
 
-const isAbandoned = (tag: string): boolean =>
-  Date.now() - Number(/:(\d{13})-[\da-f]{12}-\d+$/.exec(tag)?.[1]) > abandonedMs;
+/** Reports whether a temporary tag, `natswarm-build:TIME-RANDOM-INDEX`, is so old that its command cannot be running any more. */
+function isAbandoned(tag: string): boolean {
+  const createdAt = Number(/:(\d{13})-[\da-f]{12}-\d+$/.exec(tag)?.[1]);
+  return Date.now() - createdAt > abandonedMs;
+}
 
 /** Resolves with the image IDs of all deploys' temporary tags. */
 async function temporaryTags(client: Client): Promise<ReadonlyMap<string, string>> {
@@ -144,20 +149,29 @@ async function runBuild(
     killSignal: 'SIGTERM',
   });
   const { name, secrets } = project;
-  const services = Object.fromEntries(
-    builtServices(project).map(([service, { build, image, platform }], i) => {
-      const index = builders.indexOf(service);
-      // A service outside `builders` is still built if another build uses it as an additional context. It gets only a temporary tag, so
-      // that its real tags do not move.
-      const [first, ...tags] =
-        index < 0
-          ? [prefix + (builders.length + i)]
-          : [image, ...(build?.tags ?? []), prefix + index];
-      return [service, { build: { ...build, tags }, image: first, platform }];
-    }),
-  );
+  const services = servicesWithTemporaryTags(project, builders, prefix);
   const { code } = await outcomeOf(child, JSON.stringify({ name, services, secrets }));
   return code === 0;
+}
+
+/** Returns the `services` section that Compose builds. Each service's image gets a temporary tag: the prefix and a distinct number. */
+function servicesWithTemporaryTags(
+  project: BuildInput['project'],
+  builders: readonly string[],
+  prefix: string,
+): object {
+  const entries = builtServices(project).map(([service, { build, image, platform }], i) => {
+    const builderIndex = builders.indexOf(service);
+    // A service outside `builders` is still built if another build uses it as an additional context. It gets only a temporary tag, so
+    // that its real tags do not move.
+    if (builderIndex < 0) {
+      const temporaryTag = prefix + (builders.length + i);
+      return [service, { build: { ...build, tags: [] }, image: temporaryTag, platform }];
+    }
+    const tags = [...(build?.tags ?? []), prefix + builderIndex];
+    return [service, { build: { ...build, tags }, image, platform }];
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Returns the images that currently have the project's build tags. A dry run uses them instead of building. */

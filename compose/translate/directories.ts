@@ -50,13 +50,13 @@ export function withDirectoriesListed(
   const excluded = Object.values(userEntries)
     .flat()
     .flatMap(({ path, method }) => (method === 'none' ? path : []));
-  const all = Object.values(services)
+  const listableDirs = Object.values(services)
     .flatMap(pinnedMountsOf)
     .map(sourceOf)
     .filter((path) => isListable(path) && !excluded.includes(path));
   // Only the outermost mounted directory is listed, because its backup includes the directories inside it.
   const outermost = (path: string): readonly string[] =>
-    all
+    listableDirs
       .filter((dir) => isWithin(path, dir))
       .sort((a, b) => a.length - b.length)
       .slice(0, 1);
@@ -95,19 +95,20 @@ export function untrackedWarnings(
   { volumes = [], deploy }: ComposeService,
 ): readonly string[] {
   const listed = directoriesIn(deploy?.labels);
-  const paths = volumes
-    .filter(
-      (mount) => mount.type === 'bind' && !mount.read_only && mount['x-project-path'] === undefined,
-    )
-    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+  const unlistedWritable = volumes.filter(
+    (mount) => !mount.read_only && !listed.some(({ path }) => isWithin(sourceOf(mount), path)),
+  );
+  // A path outside the project is listed only if the user adds it to the label.
+  const hostPaths = unlistedWritable
+    .filter((mount) => mount.type === 'bind' && mount['x-project-path'] === undefined)
     .map((mount) => cleanPath(pathOfMount(mount)))
     .filter((path) => !isSystemPath(path));
-  const unlistable = volumes
-    .filter((mount) => !mount.read_only && mount['x-project-path'] !== undefined)
-    .filter((mount) => !listed.some(({ path }) => isWithin(sourceOf(mount), path)))
+  // A project path is listed automatically, so one that is still missing could not be listed.
+  const unlistable = unlistedWritable
+    .filter((mount) => mount['x-project-path'] !== undefined)
     .map(pathOfMount);
   return [
-    ...paths.map(
+    ...hostPaths.map(
       (path) =>
         `Warning: ${name} writes to ${path} on its node. That is not backed up. Add "${directoriesLabel}: ${path}" to its deploy.labels to back it up, or "${path}=none" if it is shared storage.`,
     ),

@@ -25,9 +25,13 @@ export interface LabelTarget {
 export function withFieldsLabelled(project: ComposeProject, target: LabelTarget): ComposeProject {
   const services = withSidecarPortsMoved(project.services ?? {});
   const labelled = mapped(services, (given, name) => {
-    const confined = withPrivileges(withExposed(withRoutes(given)));
-    const bound = withPortBindings(withEngineLabels(confined));
-    const service = asSidecar(withHostAlias(bound, services), services, target.stack);
+    let service = withRoutes(given);
+    service = withExposed(service);
+    service = withPrivileges(service);
+    service = withEngineLabels(service);
+    service = withPortBindings(service);
+    service = withHostAlias(service, services);
+    service = asSidecar(service, services, target.stack);
     const staysStoppedWhenDone =
       !isComposeJob(name, services) && runsOnce(given, deployedAs(target, name));
     // With `unless-done`, a task that exits with code 0 counts as complete and is not restarted.
@@ -123,31 +127,27 @@ function withPortBindings(service: ComposeService): ComposeService {
   if (new Set(ports.map(({ host_ip: ip }) => ip)).size < 2) return service;
   const bindings: string[] = [];
   const unbound = ports.map((port) => {
-    const { host_ip: ip = '', ...rest } = port;
-    const { published = '', protocol = 'tcp', mode } = port;
-    const isUnique =
-      ports.filter(
-        (one) =>
-          one.published === published &&
-          one.protocol === port.protocol &&
-          !isIPv6(one.host_ip ?? ''),
-      ).length === 1;
-    // The label can bind only a routing mesh port with one fixed number to one IPv4 address. Any other port keeps its `host_ip`.
-    if (
-      !isIPv4(ip) ||
-      ip === '0.0.0.0' ||
-      mode === 'host' ||
-      !/^[1-9]\d*$/.test(published) ||
-      !isUnique
-    )
-      return port;
+    if (!isBindableByLabel(port, ports)) return port;
+    const { host_ip: ip, ...withoutAddress } = port;
+    const { published, protocol = 'tcp' } = port;
     bindings.push(`${published}/${protocol}=${ip}`);
-    return rest;
+    return withoutAddress;
   });
   return withDeployLabels(
     { ...service, ports: unbound },
     { 'natswarm.publish.bind-ports': bindings.join() || undefined },
   );
+}
+
+/** Reports whether the label can express a port's address: it binds a routing mesh port with one fixed number to one IPv4 address. */
+function isBindableByLabel(port: ComposePort, ports: readonly ComposePort[]): boolean {
+  const { host_ip: ip = '', published = '', protocol, mode } = port;
+  const hasSpecificIpv4 = isIPv4(ip) && ip !== '0.0.0.0';
+  const hasFixedNumber = /^[1-9]\d*$/.test(published);
+  const ipv4Entries = ports.filter(
+    (one) => one.published === published && one.protocol === protocol && !isIPv6(one.host_ip ?? ''),
+  );
+  return mode !== 'host' && hasSpecificIpv4 && hasFixedNumber && ipv4Entries.length === 1;
 }
 
 /** Adds `hostname` as a network alias, so that other services resolve it as under Compose. Skips templates and service names. */

@@ -101,20 +101,21 @@ function pinnedToExisting(
     warn(
       `Warning: ${name} stays on node ${hostnameOf(node)} and mounts from ${dir} there, not from this machine. To move it, copy the data and add a placement constraint.`,
     );
+  const deployedMounts = (deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts ?? []).filter(
+    ({ Source = '' }) => !hostPaths.includes(Source),
+  );
   const volumes = (service.volumes ?? []).map((mount) => {
     const path = pathWithin(projectDir, mount);
     if (path === undefined) return mount;
     // On another node, a deployed mount keeps its source, which need not be under `dir`. For example, a link to shared data may be in an
     // earlier checkout than the service's other mounts.
-    const present = deployed?.Spec.TaskTemplate.ContainerSpec?.Mounts?.find(
-      ({ Source = '', Target }) =>
-        !isHere &&
-        Target === mount.target &&
-        Source.endsWith(`/${path}`) &&
-        !hostPaths.includes(Source),
-    );
+    const deployedMount = isHere
+      ? undefined
+      : deployedMounts.find(
+          ({ Source = '', Target }) => Target === mount.target && Source.endsWith(`/${path}`),
+        );
     // A stack file needs `$` escaped as `$$`.
-    const source = (present?.Source ?? join(dir, path)).replaceAll('$', () => '$$');
+    const source = (deployedMount?.Source ?? join(dir, path)).replaceAll('$', () => '$$');
     return { ...mount, source, 'x-project-path': path, 'x-on-pinned-node': !isHere };
   });
   return pinnedTo(node, { ...service, volumes }, projectDir);
@@ -137,18 +138,22 @@ function locationsOf(request: PinRequest, target: PinTarget): readonly Location[
   const dir = deployed && projectDirOf(deployed, request, target);
   // A service that mounts nothing from the project yet joins the first pinned service that mounts one of the same paths (rule 1).
   if (deployed === undefined || dir === undefined)
-    return target.services
-      .flatMap((other) => {
-        const [nodeId, shared] = [pinOf(other, []), projectDirOf(other, request, target)];
-        return nodeId === undefined || shared === undefined ? [] : { nodeId, dir: shared };
-      })
-      .slice(0, 1);
+    return locationsOfPinnedServices(request, target).slice(0, 1);
   const pin = pinOf(deployed, constraintsOf(service));
   if (pin !== undefined) return [{ nodeId: pin, dir }];
   // The service is deployed without a pin. If its constraints exclude this node, it needs no location: the constraints alone place it.
   // Otherwise rule 2 would pin it to this node, away from its data. To prevent that, the nodes on which it last ran are returned.
   if (!allows(service, target.here)) return [];
   return lastNodesOf(deployed, target).map((nodeId) => ({ nodeId, dir }));
+}
+
+/** Returns the locations of the stack's pinned services that mount one of the requested project paths. */
+function locationsOfPinnedServices(request: PinRequest, target: PinTarget): readonly Location[] {
+  return target.services.flatMap((deployed) => {
+    const nodeId = pinOf(deployed, []);
+    const dir = projectDirOf(deployed, request, target);
+    return nodeId === undefined || dir === undefined ? [] : { nodeId, dir };
+  });
 }
 
 /** Returns the node ID of the pin that an earlier deploy added, ignoring the Compose file's own constraints. */
@@ -201,6 +206,6 @@ export function lastNodesOf({ ID }: ApiService, { tasks, nodes }: PinTarget): re
   const ended = serviceTasks
     .filter(({ Status }) => ['complete', 'failed', 'shutdown'].includes(Status.State))
     .toSorted((a, b) => compareText(a.CreatedAt, b.CreatedAt));
-  const last = running.length > 0 ? running : ended.slice(-1);
-  return [...new Set(last.map(({ NodeID = '' }) => NodeID))];
+  const latestTasks = running.length > 0 ? running : ended.slice(-1);
+  return [...new Set(latestTasks.map(({ NodeID = '' }) => NodeID))];
 }

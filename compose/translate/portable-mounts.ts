@@ -64,6 +64,10 @@ export interface Portable {
 
 export const directoryVolumePrefix = 'dir-';
 
+/** Converts a project's bind mounts to volumes, configs and secrets where the nodes lack the project directory. */
+export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
+  new Conversion(project, target).convert();
+
 /** Returns the volume key for a project path: `data/db` becomes `dir-data.db`. A hash is appended if the mapping loses characters. */
 function volumeKey(inProject: string): string {
   const sanitized = inProject
@@ -71,7 +75,9 @@ function volumeKey(inProject: string): string {
     .replaceAll('/', '.')
     .slice(0, 100);
   const isExact = sanitized.replaceAll('.', '/') === inProject;
-  return `${directoryVolumePrefix}${sanitized}${isExact ? '' : `-${createHash('sha256').update(inProject).digest('hex').slice(0, 6)}`}`;
+  if (isExact) return `${directoryVolumePrefix}${sanitized}`;
+  const hash = createHash('sha256').update(inProject).digest('hex').slice(0, 6);
+  return `${directoryVolumePrefix}${sanitized}-${hash}`;
 }
 
 const isDirectoryOrAbsent = (path: string): boolean =>
@@ -139,11 +145,10 @@ function projectMountsOf(
 const mayUseVolume = ({ isFree, deployedForm }: ProjectMount): boolean =>
   isFree || deployedForm === 'volume';
 
-/** Converts a project's bind mounts to volumes, configs and secrets where the nodes lack the project directory. */
-export const withPortableMounts = (project: ComposeProject, target: PortableTarget): Portable =>
-  new Conversion(project, target).result();
-
-/** The conversion of one project. It collects the volumes, files and obstacles while it converts each service. */
+/**
+ * The conversion of one project, which is used once. The constructor decides which directories become volumes. `convert` then converts
+ * each service, and meanwhile fills `#contents`, `#obstacles`, `#volumes` and `#sentFileSizes`.
+ */
 class Conversion {
   readonly #project: ComposeProject;
   readonly #target: PortableTarget;
@@ -165,28 +170,35 @@ class Conversion {
     this.#mounts = mapped(project.services ?? {}, (_, name) =>
       projectMountsOf(project, name, target),
     );
-    // A writable directory becomes a volume if the nodes lack its path, or if an earlier deploy has created its volume. The project
-    // directory itself (the path '') never does, nor do the mounts of a service that is global or has the volume policy `any`.
-    const written = Object.entries(project.services ?? {})
-      .flatMap(([name, service]) => (runsOnAnyNode(service) ? [] : this.#mountsOf(name)))
-      .filter(
-        ({ mount, path }) =>
-          !mount.read_only && path !== '' && isDirectoryOrAbsent(pathOfMount(mount)),
-      )
-      .filter((one) => this.#cannotBind(one) || (mayUseVolume(one) && this.#volumeExists(one.path)))
-      .map(({ path }) => path);
-    // A directory inside another one shares the outer one's volume, unless it already has a volume of its own.
-    this.#volumeDirs = written.filter(
-      (path) =>
-        this.#volumeExists(path) ||
-        !written.some((other) => other !== path && isWithin(path, other)),
-    );
+    this.#volumeDirs = this.#chooseVolumeDirs();
   }
 
-  result(): Portable {
+  /** Returns the project paths that become volumes. A service that is global or has the volume policy `any` adds none. */
+  #chooseVolumeDirs(): readonly string[] {
+    const paths = Object.entries(this.#project.services ?? {})
+      .flatMap(([name, service]) => (runsOnAnyNode(service) ? [] : this.#mountsOf(name)))
+      .filter((one) => this.#needsVolume(one))
+      .map(({ path }) => path);
+    const isNested = (path: string): boolean =>
+      paths.some((outer) => outer !== path && isWithin(path, outer));
+    // A directory inside another one shares the outer one's volume, unless it already has a volume of its own.
+    return paths.filter((path) => this.#volumeExists(path) || !isNested(path));
+  }
+
+  /** Reports whether the mount is a writable subdirectory that the nodes lack, or whose volume an earlier deploy has created. */
+  #needsVolume(projectMount: ProjectMount): boolean {
+    const { mount, path } = projectMount;
+    const isProjectRoot = path === '';
+    if (mount.read_only || isProjectRoot) return false;
+    if (!isDirectoryOrAbsent(pathOfMount(mount))) return false;
+    if (this.#cannotBind(projectMount)) return true;
+    return mayUseVolume(projectMount) && this.#volumeExists(path);
+  }
+
+  convert(): Portable {
     const { projectDir, stack } = this.#target;
     const services = mapped(this.#project.services ?? {}, (service, name) =>
-      this.#converted(name, service),
+      this.#convertService(name, service),
     );
     const added = [...this.#volumes].map(([path, { method }]) => [
       volumeKey(path),
@@ -227,7 +239,9 @@ class Conversion {
   /** Reports whether the mount must be converted, because the nodes lack its path. */
   #cannotBind({ isFree, deployedForm }: ProjectMount): boolean {
     const { isRemote, keepsNewBinds } = this.#target;
-    return isRemote && (deployedForm !== undefined || (isFree && !keepsNewBinds));
+    if (!isRemote) return false;
+    const wasConverted = deployedForm !== undefined;
+    return wasConverted || (isFree && !keepsNewBinds);
   }
 
   /**
@@ -258,7 +272,7 @@ class Conversion {
   }
 
   /** Replaces each selected mount by a volume, or else by its files. A mount for which neither works stays a bind mount. */
-  #converted(name: string, service: ComposeService): ComposeService {
+  #convertService(name: string, service: ComposeService): ComposeService {
     const selected = this.#mountsToConvert(name);
     if (selected.length === 0) return service;
     const files: ProjectFile[] = [];
@@ -267,9 +281,11 @@ class Conversion {
       if (path === undefined) return [mount];
       const dir = this.#volumeDirOf(path);
       const isFile = !isDirectoryOrAbsent(pathOfMount(mount));
-      if (dir !== undefined && !runsOnAnyNode(service) && !(isFile && mount.read_only))
+      // A read-only file is sent even if it lies in a volume's directory, so that each deploy updates it.
+      const isReadOnlyFile = isFile && mount.read_only;
+      if (dir !== undefined && !runsOnAnyNode(service) && !isReadOnlyFile)
         return [this.#asVolume(name, service, mount, dir, relative(dir, path))];
-      const found = this.#filesOf(mount, isFile);
+      const found = this.#collectFiles(mount, isFile);
       if ('obstacle' in found) {
         // A mount that was converted before cannot fall back to a bind mount, because the remote nodes lack its path.
         if (this.#target.isRemote && deployedForm !== undefined)
@@ -287,7 +303,7 @@ class Conversion {
       // A directory gets a tmpfs, which hides the image's files there as the bind mount would have done.
       return isFile ? [] : [{ type: 'tmpfs', target: mount.target ?? '', tmpfs: { size: '1m' } }];
     });
-    const converted = this.#withoutListed({ ...service, volumes });
+    const converted = this.#withoutConvertedEntries({ ...service, volumes });
     return withFiles(converted, files, this.#target, this.#contents);
   }
 
@@ -307,12 +323,9 @@ class Conversion {
       ) ?? {};
     if (subpath) volume.subpaths.add(subpath);
     this.#volumes.set(dir, { ...volume, ...(method && { method }) });
-    const state = this.#volumeExists(dir)
-      ? '. It exists already, so the local files are not copied. To send them with each deploy instead, mount them with :ro'
-      : existsSync(join(projectDir, dir))
-        ? '. It is filled once, and later deploys never change it'
-        : ', which starts empty';
-    warn(`${name}: ./${dir} is kept in the volume ${stack}_${volumeKey(dir)}${state}`);
+    warn(
+      `${name}: ./${dir} is kept in the volume ${stack}_${volumeKey(dir)}${this.#fillText(dir)}`,
+    );
     const { target = '', read_only: isReadOnly } = mount;
     const options = { ...(subpath && { subpath }), ...(this.#keepsOwner(dir) && { nocopy: true }) };
     return {
@@ -322,6 +335,15 @@ class Conversion {
       ...(isReadOnly && { read_only: true }),
       ...(Object.keys(options).length > 0 && { volume: options }),
     };
+  }
+
+  /** Returns the end of the message about a directory's volume, which tells whether the local files are copied into it. */
+  #fillText(dir: string): string {
+    if (this.#volumeExists(dir))
+      return '. It exists already, so the local files are not copied. To send them with each deploy instead, mount them with :ro';
+    if (existsSync(join(this.#target.projectDir, dir)))
+      return '. It is filled once, and later deploys never change it';
+    return ', which starts empty';
   }
 
   /**
@@ -345,7 +367,7 @@ class Conversion {
   }
 
   /** Returns the files to send for a mount, or the obstacle. It also adds the files to `#sentFileSizes`, to enforce the deploy's limits. */
-  #filesOf(mount: ComposeMount, isFile: boolean): FilesToSend {
+  #collectFiles(mount: ComposeMount, isFile: boolean): FilesToSend {
     const { projectDir } = this.#target;
     if (!mount.read_only && !isFile)
       return { obstacle: 'use a named volume, or mount it read-only to send its files' };
@@ -362,15 +384,15 @@ class Conversion {
       };
     for (const { path, stats } of found.files) this.#sentFileSizes.set(path, stats.size);
     const bytes = [...this.#sentFileSizes.values()].reduce((sum, size) => sum + size, 0);
-    return this.#sentFileSizes.size > sentMax.files || bytes > sentMax.bytes
-      ? {
-          obstacle: `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`,
-        }
-      : found;
+    const isOverLimit = this.#sentFileSizes.size > sentMax.files || bytes > sentMax.bytes;
+    if (!isOverLimit) return found;
+    return {
+      obstacle: `a deploy sends at most ${sentMax.files} files and ${sentMax.bytes / 1_024} KiB. Copy it into the image`,
+    };
   }
 
   /** Removes the project paths that were converted from the service's directories label. */
-  #withoutListed(service: ComposeService): ComposeService {
+  #withoutConvertedEntries(service: ComposeService): ComposeService {
     const { [directoriesLabel]: list, ...labels } = service.deploy?.labels ?? {};
     if (list === undefined) return service;
     const { projectDir } = this.#target;

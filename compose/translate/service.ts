@@ -1,3 +1,5 @@
+// Translates one Compose service to the format of a stack file; `stackService` is the entry point. Fields that both formats have are
+// passed on. Others are converted to `deploy` settings, network aliases or natswarm's labels, or are dropped with a note for the user.
 import { startsAfterMax } from '../../domain/spec/labels/read.ts';
 import { devicesOf } from '../../domain/spec/labels/access.ts';
 import { isExpandable } from '../../domain/spec/container.ts';
@@ -114,18 +116,7 @@ export function stackService(
       `service ${name} has no image: set "image"${service.build === undefined ? '' : ', or omit --no-build'}`,
     );
   const supported = supportedFields(service, 'services.*', note) as Fields;
-  for (const option of service.security_opt ?? [])
-    note(`security_opt ${option}`, 'not supported and ignored; the Docker Engine default applies');
-  if (service.entrypoint?.length === 0)
-    note(
-      'entrypoint',
-      'empty, so that of the image runs; to clear it, set a command. A service that is deployed already also needs entrypoint: [""]',
-    );
-  if (service.restart && restartPolicyOf(service.restart) === undefined)
-    note(
-      `restart ${service.restart}`,
-      'ignored; the valid values are "no", "always", "unless-stopped", "on-failure" and "on-failure:N"',
-    );
+  noteIgnoredValues(service, note);
   const mayPublish = networkOfMode(name, service) === undefined;
   const { ports, bind } = portsOf(mayPublish ? service.ports : [], note);
   if (service.network_mode === 'host' && service.ports !== undefined)
@@ -134,12 +125,12 @@ export function stackService(
   const isOnOneNode = service.deploy?.placement?.constraints?.some((one) =>
     one.startsWith('node.id=='),
   );
-  const job = isAwaitedJob(name, services);
+  const isAwaited = isAwaitedJob(name, services);
   return withoutEmptyFields({
     ...supported,
     deploy: withoutEmptyFields({
       ...(supported['deploy'] as Fields | undefined),
-      ...deployOf(service, job),
+      ...deployOf(service, isAwaited),
       labels: withoutEmptyFields({
         'natswarm.start-after': startsAfter(name, services, note),
         'natswarm.update.before': jobBefore(name, services, note),
@@ -162,6 +153,22 @@ export function stackService(
   });
 }
 
+/** Notes the values of `security_opt`, `entrypoint` and `restart` that have no effect in a swarm. */
+function noteIgnoredValues(service: ComposeService, note: Note): void {
+  for (const option of service.security_opt ?? [])
+    note(`security_opt ${option}`, 'not supported and ignored; the Docker Engine default applies');
+  if (service.entrypoint?.length === 0)
+    note(
+      'entrypoint',
+      'empty, so that of the image runs; to clear it, set a command. A service that is deployed already also needs entrypoint: [""]',
+    );
+  if (service.restart && restartPolicyOf(service.restart) === undefined)
+    note(
+      `restart ${service.restart}`,
+      'ignored; the valid values are "no", "always", "unless-stopped", "on-failure" and "on-failure:N"',
+    );
+}
+
 /** Escapes `{{` in environment values that are not Swarm templates, such as the application's own. Swarm would reject them. */
 function environmentOf(values: NonNullable<ComposeService['environment']>, note: Note): Fields {
   return mapped(values, (value, name) => {
@@ -174,10 +181,14 @@ function environmentOf(values: NonNullable<ComposeService['environment']>, note:
 const completed = 'service_completed_successfully';
 
 /** Reports whether another service waits for this one to complete, which makes it a job in a swarm. */
-const isAwaitedJob = (name: string, services: ComposeServices): boolean =>
-  services[name]?.deploy?.mode === undefined &&
-  !/^(?:always|unless-stopped)/.test(services[name]?.restart ?? '') &&
-  Object.values(services).some(({ depends_on: needed }) => needed?.[name]?.condition === completed);
+function isAwaitedJob(name: string, services: ComposeServices): boolean {
+  const hasExplicitMode = services[name]?.deploy?.mode !== undefined;
+  const alwaysRestarts = /^(?:always|unless-stopped)/.test(services[name]?.restart ?? '');
+  if (hasExplicitMode || alwaysRestarts) return false;
+  return Object.values(services).some(
+    ({ depends_on: needed }) => needed?.[name]?.condition === completed,
+  );
+}
 
 /** Reports whether a service is deployed as a job: another service waits for it to complete, or its `deploy.mode` is a job mode. */
 export const isComposeJob = (name: string, services: ComposeServices): boolean =>
@@ -205,12 +216,12 @@ function jobBefore(name: string, services: ComposeServices, note: Note): string 
 /** Returns the `deploy` fields that are derived from service-level Compose fields, such as `scale`, `restart` and `mem_limit`. */
 function deployOf(
   { deploy = {}, restart, scale, ...service }: ComposeService,
-  job: boolean,
+  runsAsJob: boolean,
 ): Fields {
   const { limits, reservations } = deploy.resources ?? {};
   const isGlobal = deploy.mode?.startsWith('global') === true;
   return {
-    mode: job ? 'replicated-job' : deploy.mode,
+    mode: runsAsJob ? 'replicated-job' : deploy.mode,
     replicas: deploy.replicas ?? (isGlobal ? undefined : scale),
     resources: withoutEmptyFields({
       limits: amounts(limits, {
@@ -223,7 +234,7 @@ function deployOf(
     restart_policy:
       deploy.restart_policy ??
       restartPolicyOf(restart) ??
-      (job ? { condition: 'none' } : undefined),
+      (runsAsJob ? { condition: 'none' } : undefined),
   };
 }
 
@@ -272,10 +283,7 @@ const isImplied = (service: ComposeService = {}, other: string): boolean =>
 
 /**
  * Translates `depends_on` to the value of the label `natswarm.start-after`: the comma-separated services to wait for, or undefined if
- * there are none. A dependency is left out in these cases:
- * - It is optional and undefined. A required dependency that is undefined throws.
- * - It only has to be started, and its health check calls this service, so that the two would wait for each other.
- * - It may exit: it is a job whose completion is not the condition, or a service that is never restarted.
+ * there are none. Throws if a required dependency is undefined, or if there are too many.
  */
 export function startsAfter(
   name: string,
@@ -283,50 +291,43 @@ export function startsAfter(
   note: Note,
 ): string | undefined {
   const needed = Object.entries(services[name]?.depends_on ?? {});
-  const names = needed.flatMap(([other, { condition, required = true, restart = false }]) => {
+  const names: string[] = [];
+  for (const [other, dependency] of needed) {
+    const { condition, required = true, restart = false } = dependency;
+    const field = `depends_on ${other}`;
     if (services[other] === undefined) {
-      if (!required) return [];
+      if (!required) continue;
       throw new Error(
         `service ${name} depends on ${other}, which is undefined or requires a --profile`,
       );
     }
     if (restart && !isImplied(services[name], other))
       note(
-        `depends_on ${other}`,
+        field,
         '"restart: true" is ignored; this service is not restarted when its dependency is updated',
       );
+
+    // Tasks wait until a dependency is healthy, even if the Compose file only requires it to be started.
     const { healthcheck } = services[other];
-    if (condition === 'service_started' && healthcheck !== undefined && !healthcheck.disable) {
-      // Tasks wait until a dependency is healthy. If its health check has this service as the host of a URL (after `//` or `@`), the
-      // two would wait for each other forever.
-      if (
-        healthcheck.test
-          ?.join(' ')
-          .match(/(?<=\/\/|@)[\w.-]+/g)
-          ?.includes(services[name]?.['x-original-name'] ?? name)
-      ) {
+    const hasHealthCheck = healthcheck !== undefined && !healthcheck.disable;
+    if (condition === 'service_started' && hasHealthCheck) {
+      const composeName = services[name]?.['x-original-name'] ?? name;
+      const wouldDeadlock = urlHostsIn(healthcheck.test).includes(composeName);
+      if (wouldDeadlock) {
         note(
-          `depends_on ${other}`,
+          field,
           'both services start at the same time, because its health check calls this one',
           'remark',
         );
-        return [];
+        continue;
       }
-      note(
-        `depends_on ${other}`,
-        'tasks wait until the dependency is healthy, not just started',
-        'remark',
-      );
+      note(field, 'tasks wait until the dependency is healthy, not just started', 'remark');
     }
-    // A service can wait for a job only to complete, and for any other service only if that one keeps running.
-    if (isComposeJob(other, services) ? condition === completed : !endsByItself(other, services))
-      return [other];
-    note(
-      `depends_on ${other}`,
-      'ignored because the dependency may exit; both services start at the same time',
-    );
-    return [];
-  });
+
+    if (canWaitFor(other, condition, services)) names.push(other);
+    else
+      note(field, 'ignored because the dependency may exit; both services start at the same time');
+  }
   if (names.length > startsAfterMax)
     throw new Error(
       `service ${name} depends on ${names.length} services, but depends_on and links can name at most ${startsAfterMax}`,
@@ -334,6 +335,18 @@ export function startsAfter(
   return names.length === 0 ? undefined : names.join(',');
 }
 
+/** Returns the hosts of the URLs in a command: the words after `//` or `@`. */
+function urlHostsIn(command: readonly string[] | undefined): readonly string[] {
+  return command?.join(' ').match(/(?<=\/\/|@)[\w.-]+/g) ?? [];
+}
+
+/** Reports whether tasks can wait for a dependency. They can wait only for a job to complete, or for a service that keeps running. */
+function canWaitFor(dependency: string, condition: string, services: ComposeServices): boolean {
+  if (isComposeJob(dependency, services)) return condition === completed;
+  return !endsByItself(dependency, services);
+}
+
+/** An entry `SERVICE[:ALIAS]` of `links`: `to` is the service, and `as` is the alias under which it is reached. */
 interface Link {
   readonly to: string;
   readonly as: string;

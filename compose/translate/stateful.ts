@@ -1,3 +1,5 @@
+// Under Compose, all services run on one machine and always find their data. In a swarm they may run on any node, so this module adds
+// the labels, constraints and configs that keep each service with its data. `withDataPlaced` is the entry point.
 import { statSync } from 'node:fs';
 import { limits } from '../../domain/common/limits.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
@@ -14,7 +16,7 @@ import {
   type ProjectFile,
   withFiles,
 } from '../read/project-files.ts';
-import { pathOfMount, pathWithin } from '../read/project-path.ts';
+import { type ComposeMount, pathOfMount, pathWithin } from '../read/project-path.ts';
 import type { ComposeService } from './service.ts';
 import type { ComposeProject } from './stack-file.ts';
 import { sourcesOf } from './volumes-from.ts';
@@ -110,10 +112,7 @@ function peersIn(
   return [...group].slice(1, limits.volumePeersMax + 1).sort();
 }
 
-/**
- * Turns bind mounts of small read-only project files into configs, and adds their definitions to `contents`. A file stays a bind mount if
- * the deployed service already bind-mounts it, or if it is not world-readable, because the API shows the content of configs.
- */
+/** Turns bind mounts of small read-only project files into configs, and adds their definitions to `contents`. */
 function withConfigs(
   service: ComposeService,
   deployed: ApiService | undefined,
@@ -121,20 +120,33 @@ function withConfigs(
   contents: Contents,
 ): ComposeService {
   const files: ProjectFile[] = [];
-  const volumes = (service.volumes ?? []).filter((mount) => {
-    const path = pathOfMount(mount);
-    const isOnlyRead = mount.read_only && !mount['x-written-elsewhere'];
-    if (
-      !isOnlyRead ||
-      pathWithin(target.projectDir, mount) === undefined ||
-      isBound(deployed, mount, target.projectDir)
-    )
-      return true;
-    const stats = statSync(path, { throwIfNoEntry: false });
-    if (!stats?.isFile() || stats.size === 0 || stats.size > fileBytesMax || !isPublic(stats))
-      return true;
-    files.push({ path, target: mount.target ?? '', stats });
-    return false;
-  });
+  const volumes: ComposeMount[] = [];
+  for (const mount of service.volumes ?? []) {
+    const file = configFileOf(mount, deployed, target.projectDir);
+    if (file === undefined) volumes.push(mount);
+    else files.push(file);
+  }
   return files.length === 0 ? service : withFiles({ ...service, volumes }, files, target, contents);
+}
+
+/** Returns the file to send as a config in place of this mount, or undefined if the mount stays as it is. */
+function configFileOf(
+  mount: ComposeMount,
+  deployed: ApiService | undefined,
+  projectDir: string,
+): ProjectFile | undefined {
+  const path = pathOfMount(mount);
+  const isOnlyRead = mount.read_only && !mount['x-written-elsewhere'];
+  if (!isOnlyRead) return undefined;
+  const isInProject = pathWithin(projectDir, mount) !== undefined;
+  if (!isInProject) return undefined;
+  // The deployed service already has this bind mount, and a change would replace its tasks.
+  if (isBound(deployed, mount, projectDir)) return undefined;
+
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats?.isFile()) return undefined;
+  const fitsInConfig = stats.size > 0 && stats.size <= fileBytesMax;
+  if (!fitsInConfig) return undefined;
+  // The API shows the content of configs, so only a world-readable file may become one.
+  return isPublic(stats) ? { path, target: mount.target ?? '', stats } : undefined;
 }
