@@ -22,7 +22,8 @@ import {
   scaleRuleOf,
   takesPushedMetric,
 } from '../../../../domain/spec/labels/scale.ts';
-import type { Applied } from '../../../../domain/store/changes.ts';
+import type { Applied, Change } from '../../../../domain/store/changes.ts';
+import type { View } from '../../../../domain/store/view.ts';
 import { Admission, type AdmissionPorts } from '../dispatch/admission.ts';
 import { ConnectionCounts, type CountedConnections } from './connection-counts.ts';
 import type { PlanOutcome } from './reconciler.machine.ts';
@@ -51,7 +52,14 @@ interface History {
 /** Maximum age of a usage report that still counts, ms. */
 const reportValidMs = 2.5 * scaleEveryMs;
 
-/** Autoscales services on the load that nodes report. Reports are kept in memory only, so a new leader first has to collect reports. */
+/**
+ * Autoscales services on the load that nodes report. It works in three steps:
+ * 1. `#receive` and `takeLoad` store the latest usage reports, connection counts and custom metrics.
+ * 2. Every `scaleEveryMs`, `#measure` turns them into a "demand", the replica count that the load calls for, in the service's history.
+ * 3. `plan` commits the replica counts that the histories call for.
+ *
+ * All of this is kept in memory only, so a new leader first has to collect reports.
+ */
 export class Autoscaler implements ClusterReconciler {
   readonly name = 'autoscaler';
   readonly #ports: AutoscalerPorts;
@@ -86,15 +94,10 @@ export class Autoscaler implements ClusterReconciler {
   /** Tracks changed services and forgets deleted objects. Returns true, which triggers a plan, if more services are autoscaled now. */
   readonly observe = (applied: readonly Applied[]): boolean => {
     const before = this.#histories.size;
-    for (const { kind, id, after } of applied)
-      if (kind === 'service' && after !== undefined) this.#track(after);
-      else if (after !== undefined) continue;
-      else if (kind === 'service') this.#forget(id);
-      else if (kind === 'task') this.#reported.delete(id);
-      else if (kind === 'node') {
-        this.#admission.forget(id);
-        this.#counts.forgetNode(id);
-      }
+    for (const { kind, id, after } of applied) {
+      if (after === undefined) this.#forgetDeleted(kind, id);
+      else if (kind === 'service') this.#track(after);
+    }
     return this.#histories.size > before;
   };
 
@@ -107,15 +110,7 @@ export class Autoscaler implements ClusterReconciler {
     const outcome = await commitPlan(this.#ports, { part: this.name }, (view) => ({
       changes: [
         ...serviceIdsToWake.flatMap((id) => planWake(view, id, now)),
-        ...[...this.#histories].flatMap(([id, { demands, errors, usedAt }]) => {
-          const scaleToZeroChanges = planSleep(view, id, usedAt, now);
-          return [
-            ...(scaleToZeroChanges.length > 0
-              ? scaleToZeroChanges
-              : planScale(view, id, demands, now)),
-            ...planLoadError(view, id, errors),
-          ];
-        }),
+        ...[...this.#histories].flatMap(([id, history]) => planFromHistory(view, id, history, now)),
       ],
     }));
     const wakeAt = this.#measuredAt + scaleEveryMs;
@@ -124,12 +119,21 @@ export class Autoscaler implements ClusterReconciler {
 
   /** Begins a new history if an autoscaled service is new or has changed. Forgets a service that is not autoscaled. */
   #track({ id, spec, specVersion }: Service): void {
-    if (scaleRuleOf(spec) === undefined) this.#forget(id);
+    if (scaleRuleOf(spec) === undefined) this.#forgetService(id);
     else if (this.#histories.get(id)?.specVersion !== specVersion)
       this.#histories.set(id, { specVersion, demands: [], usedAt: this.#ports.now() });
   }
 
-  #forget(id: string): void {
+  #forgetDeleted(kind: Applied['kind'], id: string): void {
+    if (kind === 'service') this.#forgetService(id);
+    else if (kind === 'task') this.#reported.delete(id);
+    else if (kind === 'node') {
+      this.#admission.forget(id);
+      this.#counts.forgetNode(id);
+    }
+  }
+
+  #forgetService(id: string): void {
     this.#histories.delete(id);
     this.#pushedMetrics.delete(id);
     this.#counts.forgetService(id);
@@ -138,13 +142,16 @@ export class Autoscaler implements ClusterReconciler {
   #measureAll(now: number): void {
     const { view } = this.#ports;
     this.#measuredAt = now;
-    let silent: ReadonlyMap<string, Node> | undefined;
+    // The networks with a node that does not report. They are computed once, and only if a service scales by connections.
+    let silentNetworks: ReadonlyMap<string, Node> | undefined;
     for (const [id, history] of this.#histories) {
       const service = view.service(id);
       if (service === undefined) continue;
-      const connections = isCounted(service.spec)
-        ? this.#counts.of(service, (silent ??= this.#counts.silentNetworks(now)), now)
-        : undefined;
+      let connections: CountedConnections | undefined;
+      if (isCounted(service.spec)) {
+        silentNetworks ??= this.#counts.silentNetworks(now);
+        connections = this.#counts.of(service, silentNetworks, now);
+      }
       this.#histories.set(id, this.#measure(service, history, connections, now));
     }
   }
@@ -174,24 +181,17 @@ export class Autoscaler implements ClusterReconciler {
       const isValid = reported !== undefined && reported.at > now - reportValidMs;
       return isValid ? { ...reported, ...pushedUsage } : pushedUsage;
     });
-    const next = demandOf(rule, usages, now, connections);
-    const { silent } = connections ?? {};
-    const error =
-      usages.find((usage) => usage?.loadError !== undefined)?.loadError ??
-      (silent && `node ${silent} does not report connections`);
-    const hasMetric =
-      connections !== undefined || usages.some((usage) => usage?.load !== undefined);
-    const recentErrors =
-      error === undefined ? errors : [...(errors ?? []), error].slice(-loadErrorsMin);
+    const demand = demandOf(rule, usages, now, connections);
+    // The service is not idle while a node's count is missing, no task runs yet, or requests may be waiting in the HTTPS proxy.
+    const mayBeInUse =
+      connections?.silent !== undefined ||
+      running.length === 0 ||
+      isAwaited(this.#ports.view, service);
     return {
       ...history,
-      demands: next === undefined ? demands : withDemand(demands, next),
-      errors: hasMetric && error === undefined ? [] : recentErrors,
-      // The service is not idle while a node's count is missing, no task runs yet, or requests may be waiting in the HTTPS proxy.
-      usedAt:
-        silent !== undefined || running.length === 0 || isAwaited(this.#ports.view, service)
-          ? now
-          : Math.max(usedAt, connections?.usedAt ?? 0),
+      demands: demand === undefined ? demands : withDemand(demands, demand),
+      errors: updatedErrors(errors, usages, connections),
+      usedAt: mayBeInUse ? now : Math.max(usedAt, connections?.usedAt ?? 0),
     };
   }
 
@@ -214,4 +214,30 @@ export class Autoscaler implements ClusterReconciler {
     }
     if (serviceIdsToWake.length > 0) wake(this.name);
   }
+}
+
+/** Returns the changes that scale a service to zero if it is idle, and otherwise by its load, and that record its metric errors. */
+function planFromHistory(
+  view: View,
+  id: string,
+  { demands, errors, usedAt }: History,
+  now: number,
+): readonly Change[] {
+  const scaleToZero = planSleep(view, id, usedAt, now);
+  const scaling = scaleToZero.length > 0 ? scaleToZero : planScale(view, id, demands, now);
+  return [...scaling, ...planLoadError(view, id, errors)];
+}
+
+/** Returns a service's recent errors after a measurement. An error is appended, and a successful reading clears the list. */
+function updatedErrors(
+  errors: History['errors'],
+  usages: Parameters<typeof demandOf>[1],
+  connections: CountedConnections | undefined,
+): History['errors'] {
+  const metricError = usages.find((usage) => usage?.loadError !== undefined)?.loadError;
+  const silentNode = connections?.silent;
+  const error = metricError ?? (silentNode && `node ${silentNode} does not report connections`);
+  if (error !== undefined) return [...(errors ?? []), error].slice(-loadErrorsMin);
+  const hasMetric = connections !== undefined || usages.some((usage) => usage?.load !== undefined);
+  return hasMetric ? [] : errors;
 }

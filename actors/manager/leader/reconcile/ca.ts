@@ -92,23 +92,8 @@ export class CaReconciler implements ClusterReconciler {
 
   /** Notifies nodes at once of their new role, and of new root certificates and managers. Returns whether a rotation may advance. */
   readonly observe = (applied: readonly Applied[]): boolean => {
-    for (const change of applied)
-      if (
-        change.kind === 'node' &&
-        change.before !== undefined &&
-        change.after !== undefined &&
-        change.before.role !== change.after.role
-      )
-        this.notify(change.id, false);
-    const relevant = applied.some(
-      (change) =>
-        change.kind === 'cluster' ||
-        (change.kind === 'node' &&
-          (change.before?.description?.tls !== change.after?.description?.tls ||
-            change.before?.manager !== change.after?.manager ||
-            change.before?.status.state !== change.after?.status.state)),
-    );
-    if (!relevant) return false;
+    for (const change of applied) if (changesRole(change)) this.notify(change.id, false);
+    if (!applied.some(affectsMembershipOrRotation)) return false;
     const currentMembership = membershipOf(this.#ports.view);
     if (!sameJson(currentMembership, this.#notified)) {
       this.#notified = currentMembership;
@@ -146,4 +131,21 @@ export class CaReconciler implements ClusterReconciler {
         role: node.role,
       } satisfies MembershipNotice);
   }
+}
+
+/** Reports whether an existing node was promoted or demoted. */
+function changesRole({ kind, before, after }: Applied): boolean {
+  if (kind !== 'node' || before === undefined || after === undefined) return false;
+  return before.role !== after.role;
+}
+
+/** Reports whether the cluster has changed, or a node's certificate, manager status or state. */
+function affectsMembershipOrRotation({ kind, before, after }: Applied): boolean {
+  if (kind === 'cluster') return true;
+  if (kind !== 'node') return false;
+  return (
+    before?.description?.tls !== after?.description?.tls ||
+    before?.manager !== after?.manager ||
+    before?.status.state !== after?.status.state
+  );
 }

@@ -51,21 +51,26 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
     reports.set(task.id, { storages: new Map(found), at: now() });
   }
 
-  /** Reports whether a change calls for a plan. It also keeps `serviceIds` up to date, so it must be called for every change. */
-  function isRelevant(change: Applied): boolean {
-    const { kind, id, before, after } = change;
+  /** Reports whether a task's or a node's change calls for a plan. */
+  function needsPlan(change: Applied): boolean {
+    const { kind, before, after } = change;
     if (kind === 'task')
       return serviceIds.has(after?.serviceId ?? '') && before?.status.state !== after?.status.state;
-    if (kind === 'node') return !isIdle() && nodeMattersToPlans(change);
-    if (kind !== 'service') return false;
-    const wasListed = serviceIds.delete(id);
-    if (after && mayHaveHostPaths(after)) serviceIds.add(id);
-    return (wasListed || serviceIds.has(id)) && before?.spec !== after?.spec;
+    return kind === 'node' && !isIdle() && nodeMattersToPlans(change);
   }
 
   return {
     name,
-    observe: (applied) => applied.filter(isRelevant).length > 0,
+    observe(applied) {
+      let isDue = false;
+      for (const change of applied) {
+        if (change.kind === 'service') {
+          const isTracked = trackService(serviceIds, change.id, change.after);
+          if (isTracked && change.before?.spec !== change.after?.spec) isDue = true;
+        } else if (needsPlan(change)) isDue = true;
+      }
+      return isDue;
+    },
     async plan() {
       reports = new Map([...reports].filter(([id]) => view.task(id)));
       if (isIdle()) return { gone: false, idle: true };
@@ -83,4 +88,11 @@ export function hostPathsOf(ports: Omit<StoragePorts, 'term'>): ClusterReconcile
         : outcome;
     },
   };
+}
+
+/** Updates `serviceIds` after a service's change. Returns whether the service may have writable bind mounts, now or before. */
+function trackService(serviceIds: Set<string>, id: string, service: Service | undefined): boolean {
+  const wasListed = serviceIds.delete(id);
+  if (service && mayHaveHostPaths(service)) serviceIds.add(id);
+  return wasListed || serviceIds.has(id);
 }

@@ -92,11 +92,11 @@ export class LogServersReconciler implements ClusterReconciler {
 
   async #plan(): Promise<PlanOutcome> {
     const { view, nodeId, group, now } = this.#ports;
-    await this.#noteReachability();
+    await this.#recordReachability();
     const alone = formOf(view).form === 'alone';
     // If the survey fails, the planned step is to wait, with that as its reason.
     const survey = alone ? undefined : await group?.survey().catch(() => undefined);
-    const step = group === undefined ? none : planMembers(view, nodeId, survey);
+    const step = group === undefined ? noStep : planMembers(view, nodeId, survey);
     await this.#runStep(step, survey);
     const idle = step.step === 'none';
     return {
@@ -118,12 +118,7 @@ export class LogServersReconciler implements ClusterReconciler {
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
-    const isChanged = applied.some(
-      (change) =>
-        change.kind === 'node' &&
-        (change.before?.manager !== change.after?.manager ||
-          change.before?.spec.Role !== change.after?.spec.Role),
-    );
+    const isChanged = applied.some(changesManagers);
     if (isChanged) this.#changedAt = this.#ports.clock.now();
     return isChanged;
   };
@@ -209,10 +204,10 @@ export class LogServersReconciler implements ClusterReconciler {
    */
   isPlanDue(): boolean {
     background(this.#checkStranded(), this.#ports.report, 'stranding_not_looked_at');
-    return placedManagers(this.#ports.view).some((node) => this.#differs(node));
+    return placedManagers(this.#ports.view).some((node) => this.#hasStaleReachability(node));
   }
 
-  #differs(node: Node): boolean {
+  #hasStaleReachability(node: Node): boolean {
     return isVoter(node) && node.manager?.reachability !== this.#observedReachability(node.id);
   }
 
@@ -232,9 +227,10 @@ export class LogServersReconciler implements ClusterReconciler {
   async #checkStranded(): Promise<void> {
     const { view, nodeId, group, clock, emit, report } = this.#ports;
     const now = clock.now();
-    if (group === undefined || now < this.#nextStrandedCheckAt || formOf(view).form === 'alone')
-      return;
-    if (placedManagers(view).some((node) => isVoter(node) && node.id !== nodeId)) return;
+    if (group === undefined || now < this.#nextStrandedCheckAt) return;
+    if (formOf(view).form === 'alone') return;
+    const hasOtherVoter = placedManagers(view).some((node) => isVoter(node) && node.id !== nodeId);
+    if (hasOtherVoter) return;
     // No other check starts while the survey runs.
     this.#nextStrandedCheckAt = Number.POSITIVE_INFINITY;
     // A response is not enough, the stream needs a leader: the joiner with the log's replica may be lost while other joiners reply.
@@ -246,22 +242,26 @@ export class LogServersReconciler implements ClusterReconciler {
     // Servers that do not respond to the survey may still accept records. Giving up the generation would lose those records.
     const hasAdvanced = view.index > this.#lastCheckedIndex;
     this.#lastCheckedIndex = view.index;
-    this.#strandedSince = hasStreamLeader || hasAdvanced ? undefined : (this.#strandedSince ?? now);
-    if (this.#strandedSince === undefined || clock.now() - this.#strandedSince < strandedMs) return;
+    if (hasStreamLeader || hasAdvanced) {
+      this.#strandedSince = undefined;
+      return;
+    }
+    this.#strandedSince ??= now;
+    if (clock.now() - this.#strandedSince < strandedMs) return;
     report('generation_given_up', { why: "the joiner's server is away" });
     emit({ type: 'stranded' });
   }
 
   /** Commits each voter's changed reachability. A voter that acknowledges no heartbeats is unreachable. */
-  async #noteReachability(): Promise<void> {
+  async #recordReachability(): Promise<void> {
     const { view, clock, propose } = this.#ports;
     const now = clock.now();
     const voters = placedManagers(view).filter(isVoter);
     this.#votersSince = new Map(voters.map(({ id }) => [id, this.#votersSince.get(id) ?? now]));
-    if (!voters.some((node) => this.#differs(node))) return;
+    if (!voters.some((node) => this.#hasStaleReachability(node))) return;
     await propose((current) => ({
       changes: placedManagers(current)
-        .filter((node) => this.#differs(node))
+        .filter((node) => this.#hasStaleReachability(node))
         .map(({ id, manager }) =>
           patchNode(id, { manager: { ...manager, reachability: this.#observedReachability(id) } }),
         ),
@@ -270,4 +270,10 @@ export class LogServersReconciler implements ClusterReconciler {
   }
 }
 
-const none: MemberStep = { step: 'none' };
+const noStep: MemberStep = { step: 'none' };
+
+/** Reports whether a node's manager status or its desired role has changed. */
+function changesManagers({ kind, before, after }: Applied): boolean {
+  if (kind !== 'node') return false;
+  return before?.manager !== after?.manager || before?.spec.Role !== after?.spec.Role;
+}

@@ -86,16 +86,13 @@ function mayEndWait({ kind, before, after }: Applied): boolean {
 const mayEndReservation = ({ kind, before }: Applied): boolean =>
   kind === 'service' || (kind === 'task' && before?.oldReservation !== undefined);
 
-/**
- * Reports whether a task's change needs a scheduling pass:
- * - The task is pending.
- * - The task had ended and was still wanted, and is now deleted or no longer wanted.
- * - The task had not ended, and has now ended or is deleted.
- */
+/** Reports whether a task is pending, or has freed resources. */
 function needsPass(before: Task | undefined, after: Task | undefined): boolean {
   if (after?.status.state === 'pending') return true;
   if (before === undefined) return false;
-  return isTerminal(before.status.state)
-    ? isWanted(before.desired) && (after === undefined || !isWanted(after.desired))
-    : after === undefined || isTerminal(after.status.state);
+  const hadEnded = isTerminal(before.status.state);
+  if (!hadEnded) return after === undefined || isTerminal(after.status.state);
+  // An ended task frees resources once more when it is deleted or no longer wanted.
+  const isStillWanted = after !== undefined && isWanted(after.desired);
+  return isWanted(before.desired) && !isStillWanted;
 }

@@ -50,11 +50,8 @@ function planSchedule(
   if (needsRun(service) && isDrill(view)) return { changes: [] };
   // After the wall clock was set back, stored times may come from a clock that was ahead.
   const isSetBack = now - wallNow > setBackMsMin;
-  const { wakeAt, ...plan } = (needsRun(service) ? planRun : planWindow)(
-    service,
-    wallNow,
-    isSetBack,
-  );
+  const planner = needsRun(service) ? planRun : planWindow;
+  const { wakeAt, ...plan } = planner(service, wallNow, isSetBack);
   // Convert the wake-up time from the wall clock to the log's time.
   return wakeAt === undefined ? plan : { ...plan, wakeAt: wakeAt + now - wallNow };
 }
@@ -66,11 +63,12 @@ function planRun(
   isSetBack: boolean,
 ): Plan {
   const schedule = scheduleOf(spec);
-  const nextRunAt =
-    storedRunAt === undefined || isSetBack ? schedule && nextRun(schedule, now) : storedRunAt;
+  const mustCalculate = storedRunAt === undefined || isSetBack;
+  const nextRunAt = mustCalculate ? schedule && nextRun(schedule, now) : storedRunAt;
   if (nextRunAt === undefined) return { changes: [], reasons: [{ kind: 'schedule-finished' }] };
-  if (storedRunAt !== undefined && storedRunAt <= nextRunAt)
-    return { changes: [], ...(storedRunAt > now && { wakeAt: storedRunAt }) };
+  const keepsStoredTime = storedRunAt !== undefined && storedRunAt <= nextRunAt;
+  if (keepsStoredTime)
+    return storedRunAt > now ? { changes: [], wakeAt: storedRunAt } : { changes: [] };
   return { changes: [{ op: 'patch', kind: 'service', id, fields: { nextRunAt } }] };
 }
 
@@ -86,10 +84,8 @@ function planWindow(
   const unexpiredWindow =
     storedWindow !== undefined && now < storedWindow.until ? storedWindow : undefined;
   const windows = updateWindowsOf(spec.Labels);
-  const updateWindow =
-    unexpiredWindow === undefined || isSetBack
-      ? windows && windowAt(windows, now, nextRun)
-      : unexpiredWindow;
+  const mustCalculate = unexpiredWindow === undefined || isSetBack;
+  const updateWindow = mustCalculate ? windows && windowAt(windows, now, nextRun) : unexpiredWindow;
   if (updateWindow === undefined)
     return { changes: [], reasons: [{ kind: 'update-window-missing' }] };
   if (unexpiredWindow !== undefined && unexpiredWindow.from <= updateWindow.from)

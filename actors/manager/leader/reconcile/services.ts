@@ -35,6 +35,7 @@ export const services: ObjectReconciler = {
           yield* strandedOn(view, view.node(nodeId));
     // The members of a replicated database stop one at a time, so a change to one member concerns the other members' services.
     yield* servicesAffectedByMembers(view, applied);
+    // A job template limits how many of its jobs run at once, so a change to one job may let a queued job start.
     for (const name of new Set(applied.flatMap(queueOf))) yield* nextInQueue(view, name);
     if (!applied.some(concernsAllPlans)) return;
     for (const service of view.list('service')) if (isGlobal(service)) yield service.id;
@@ -49,8 +50,8 @@ export const services: ObjectReconciler = {
 
 /** Yields the service of each task that is stranded on this node: the node is down, but the task cannot be replaced elsewhere. */
 function* strandedOn(view: View, node: Node | undefined): Iterable<string> {
-  for (const task of node && isDown(node) ? view.tasksOfNode(node.id) : [])
-    if (task.isStranded) yield task.serviceId;
+  if (node === undefined || !isDown(node)) return;
+  for (const task of view.tasksOfNode(node.id)) if (task.isStranded) yield task.serviceId;
 }
 
 /** Reports whether a task is starting, stopping or stranded, or belongs to a job and has not finished. */
@@ -59,32 +60,32 @@ function isUnderWay({ status, desired, isStranded }: Task): boolean {
   return !isServing && !isTerminal(status.state);
 }
 
-/**
- * Returns the task's service and that service's sidecars if the task's change may affect their plans. These changes matter:
- * - The task was created or deleted, its desired state has changed, or it was preempted (`displaced`).
- * - The task has got an error, or has changed its node after an error. A task that gets no node or address may block other tasks, or
- * another slot may stand in for it (domain/orchestration/planners/stand-ins.ts).
- * - The task has ended.
- * - The task is running, and its service has an update status or is the HTTPS proxy. Updates and the proxy wait for running tasks.
- */
-function servicesAffectedBy(view: View, { before, after }: TaskChange): readonly string[] {
-  const task = after ?? before;
-  if (task === undefined) return [];
-  const { serviceId } = task;
-  const matters =
-    before === undefined ||
-    after === undefined ||
-    before.desired !== after.desired ||
-    before.displaced !== after.displaced ||
-    (before.status.err === undefined && after.status.err !== undefined) ||
-    (before.status.err !== undefined && before.nodeId !== after.nodeId) ||
-    isTerminal(after.status.state) ||
-    (after.status.state === 'running' &&
-      (view.service(serviceId)?.updateStatus !== undefined ||
-        serviceId === proxyServiceOf(view)?.id));
-  return matters ? [serviceId, ...sidecarsOf(view, task.serviceName).map(({ id }) => id)] : [];
-}
 type TaskChange = Extract<Applied, { kind: 'task' }>;
+
+/** Returns the task's service and that service's sidecars if the task's change may affect their plans. */
+function servicesAffectedBy(view: View, change: TaskChange): readonly string[] {
+  const task = change.after ?? change.before;
+  if (task === undefined || !taskMattersToPlans(view, change)) return [];
+  return [task.serviceId, ...sidecarsOf(view, task.serviceName).map(({ id }) => id)];
+}
+
+/** Reports whether a task's change may affect its service's plan. The steps by which a task starts normally do not. */
+function taskMattersToPlans(view: View, { before, after }: TaskChange): boolean {
+  if (before === undefined || after === undefined) return true;
+  if (before.desired !== after.desired) return true;
+  // A task is `displaced` when it is preempted.
+  if (before.displaced !== after.displaced) return true;
+  // A task that gets no node or address has an error. It may block other tasks, or another slot may stand in for it
+  // (domain/orchestration/planners/stand-ins.ts). So the plan must learn of a new error, and of a change of node after an error.
+  const hadError = before.status.err !== undefined;
+  if (!hadError && after.status.err !== undefined) return true;
+  if (hadError && before.nodeId !== after.nodeId) return true;
+  if (isTerminal(after.status.state)) return true;
+  if (after.status.state !== 'running') return false;
+  // Only updates and the HTTPS proxy wait for running tasks.
+  const hasUpdateStatus = view.service(after.serviceId)?.updateStatus !== undefined;
+  return hasUpdateStatus || after.serviceId === proxyServiceOf(view)?.id;
+}
 
 /**
  * Returns the name of the job template whose queue may advance after a service's change. For a dispatched job, that is the job's template.

@@ -55,6 +55,9 @@ function descriptionOf(
 /**
  * Has nodes carry out the steps of volume transfers (moves, restores and imports), and erase pruned copies. A "home" is the record of
  * where a local volume's data is, and a "spare" is a second Docker volume that receives the incoming data.
+ *
+ * A transfer's current step is stored in its volumes' homes. Each plan starts or polls that step's job on the nodes (`#step`) and commits
+ * their reports, which advances the transfer. While any work is open, the next plan follows after `jobPollMs`.
  */
 export class VolumeTransfers implements ClusterReconciler {
   readonly name = 'volume-transfers';
@@ -144,6 +147,7 @@ export class VolumeTransfers implements ClusterReconciler {
     const { id: volume, transfer } = home;
     const { id, source, step, to, spare, facts, mayOverwrite } = transfer;
     const key = `${id}-${step}`;
+    // With a spare, the job works on the spare, and `target` names the volume that the data is meant for.
     const target = spare !== undefined && { target: { volume, transferId: id } };
     const run = (job: VolumeJob): Promise<StepReport> =>
       this.#jobs.step(to, { volume: spare ?? volume, key, job: { ...job, ...target } });
@@ -191,7 +195,8 @@ export class VolumeTransfers implements ClusterReconciler {
     const count = this.#jobs.countFailure(id);
     if (count <= jobRetries.max)
       report('volume_step_failed', { transfer: id, step, error: errorText(error) }, 'warn');
-    if (isRefusal(error) || (count >= jobRetries.max && !isIrreversible(view, transfer)))
+    const isOutOfAttempts = count >= jobRetries.max;
+    if (isRefusal(error) || (isOutOfAttempts && !isIrreversible(view, transfer)))
       await this.#commit((state) => transferFailed(state, id, errorText(error)));
   }
 
@@ -207,21 +212,18 @@ export class VolumeTransfers implements ClusterReconciler {
     if (copy === undefined) return;
     const record = (refusal?: string): Promise<unknown> =>
       this.#commit((state) => copyErased(state, home.id, copy, refusal));
-    await this.#jobs
-      .step(copy.nodeId, {
-        volume: volumeOfCopy(home, copy),
-        key: `${copy.erasingAt}`,
-        job: compact({
-          do: 'remove' as const,
-          dataId: copy.dataId,
-          // The source of a move may have been written to since the move, so its node checks that first. `proof: 'none'` waives the check.
-          mustBeUnchanged: copy.state === 'moved' && copy.proof !== 'none',
-        }),
-      })
-      .then(
-        ({ isDone }) => isDone && record(),
-        (error: unknown) => isRefusal(error) && record(errorText(error)),
-      );
+    // The source of a move may have been written to since the move, so its node checks that first. `proof: 'none'` waives the check.
+    const mustBeUnchanged = copy.state === 'moved' && copy.proof !== 'none';
+    const removal = {
+      volume: volumeOfCopy(home, copy),
+      key: `${copy.erasingAt}`,
+      job: compact({ do: 'remove' as const, dataId: copy.dataId, mustBeUnchanged }),
+    };
+    // Only a finished or refused removal is recorded. In any other case, the next plan repeats the request.
+    await this.#jobs.step(copy.nodeId, removal).then(
+      ({ isDone }) => (isDone ? record() : undefined),
+      (error: unknown) => (isRefusal(error) ? record(errorText(error)) : undefined),
+    );
   }
 
   /** Commits changes atomically. Unlike with `commitPlan`, the changes are never split over several records. */

@@ -51,22 +51,15 @@ export class VolumeVerifier implements ClusterReconciler {
   /** The time of the next scheduled verification. Plans do nothing before then, unless a relevant change resets this to 0. */
   #idleUntil = 0;
   /** Since when each request has had no node, ms. */
-  readonly #waiting = new WeakMap<VerifyRequest, number>();
+  readonly #waitingSince = new WeakMap<VerifyRequest, number>();
 
   constructor(ports: StoragePorts) {
     this.#ports = ports;
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
-    // Tests are scheduled only if disaster recovery is set up. Without it, only requests and the tasks of running tests matter.
     const isScheduled = this.#ports.view.count('recovery') > 0;
-    const isDue = applied.some((change) => {
-      if (change.kind === 'task')
-        return change.after?.spec?.ContainerSpec?.Labels?.[verifyLabel] !== undefined;
-      return change.kind === 'home' && !isScheduled
-        ? change.after?.verification?.request !== undefined
-        : isScheduled && affectsCoverage(change);
-    });
+    const isDue = applied.some((change) => affectsVerifications(change, isScheduled));
     if (isDue) this.#idleUntil = 0;
     return isDue;
   };
@@ -83,12 +76,14 @@ export class VolumeVerifier implements ClusterReconciler {
   /** Requests the next scheduled verification if it is due. Otherwise returns its time as the time of the next plan. */
   async #schedule(): Promise<PlanOutcome> {
     const { view, now } = this.#ports;
-    const next =
-      view.count('recovery') > 0 &&
-      nextVerification(view, new VolumeLabels(view, now(), nextRun), nextRun);
+    if (view.count('recovery') === 0) return { gone: false, idle: true };
+    const next = nextVerification(view, new VolumeLabels(view, now(), nextRun), nextRun);
     if (!next) return { gone: false, idle: true };
-    if (next.at > now()) return { gone: false, idle: true, wakeAt: (this.#idleUntil = next.at) };
-    await this.#change(next.home, (_, home, ctx) => [
+    if (next.at > now()) {
+      this.#idleUntil = next.at;
+      return { gone: false, idle: true, wakeAt: next.at };
+    }
+    await this.#commitIfSameRequest(next.home, (_, home, ctx) => [
       withVerification(home, { request: { id: ctx.newId() } }),
     ]);
     return { gone: false, idle: false };
@@ -101,20 +96,22 @@ export class VolumeVerifier implements ClusterReconciler {
   async #advance(requestedHome: VolumeHome): Promise<void> {
     const { view, now } = this.#ports;
     if (followVerification(view, requestedHome, now()).length > 0)
-      await this.#change(requestedHome, (state, home, ctx) =>
+      await this.#commitIfSameRequest(requestedHome, (state, home, ctx) =>
         followVerification(state, home, ctx.now),
       );
     if (!mayBeginVerification(view, requestedHome)) return;
     const labels = new VolumeLabels(view, now(), nextRun);
-    const spaces = await this.#spaces();
+    const spaces = await this.#queryDiskSpaces();
     const nodes = verifiersOf(view, requestedHome, labels, spaces);
     const request = requestedHome.verification?.request as VerifyRequest;
-    const since = this.#waiting.get(request) ?? now();
-    this.#waiting.set(request, since);
+    const since = this.#waitingSince.get(request) ?? now();
+    this.#waitingSince.set(request, since);
     if (nodes.length === 0 && now() - since < nodeWaitMs) return;
     // A failure to choose is kept for the commit below, which records it as the verification's result.
-    const [choice] = await Promise.allSettled([this.#choose(requestedHome, labels, nodes, spaces)]);
-    await this.#change(requestedHome, (state, home, ctx) => {
+    const [choice] = await Promise.allSettled([
+      this.#chooseNodeAndSnapshots(requestedHome, labels, nodes, spaces),
+    ]);
+    await this.#commitIfSameRequest(requestedHome, (state, home, ctx) => {
       try {
         if (choice.status === 'rejected') throw choice.reason;
         return verificationBegun(
@@ -131,7 +128,7 @@ export class VolumeVerifier implements ClusterReconciler {
   }
 
   /** Returns the first node that can read the repository and has space for the snapshots. Rejects with the last node's reason. */
-  async #choose(
+  async #chooseNodeAndSnapshots(
     home: VolumeHome,
     labels: VolumeLabels,
     nodes: readonly string[],
@@ -145,7 +142,7 @@ export class VolumeVerifier implements ClusterReconciler {
     for (const nodeId of nodes)
       try {
         const lists = await Promise.all(
-          volumes.map((volume) => this.#list(nodeId, home.id, volume)),
+          volumes.map((volume) => this.#listSnapshots(nodeId, home.id, volume)),
         );
         const snapshots = snapshotsToVerify(view, volumes, lists);
         const bytes = snapshots.reduce((sum, [, one]) => sum + (one.bytes ?? 0), 0);
@@ -157,14 +154,18 @@ export class VolumeVerifier implements ClusterReconciler {
     throw new Error(reason);
   }
 
-  #list(nodeId: string, owner: string, volume: string): Promise<readonly ListedSnapshot[]> {
+  #listSnapshots(
+    nodeId: string,
+    owner: string,
+    volume: string,
+  ): Promise<readonly ListedSnapshot[]> {
     const { bus, view } = this.#ports;
     const { text: settings } = repositorySecret(view, secretOfBackups(view, owner, ''));
     return snapshotsOn(bus, nodeId, { volume, settings, timeoutMs: limits.snapshotsTimeoutMs });
   }
 
   /** Returns the disk space of each eligible node that responds. */
-  async #spaces(): Promise<ReadonlyMap<string, DiskSpace>> {
+  async #queryDiskSpaces(): Promise<ReadonlyMap<string, DiskSpace>> {
     const { bus, view } = this.#ports;
     const spaces = new Map<string, DiskSpace>();
     const nodes = [...view.list('node')].filter(canRunVerification);
@@ -175,7 +176,7 @@ export class VolumeVerifier implements ClusterReconciler {
   }
 
   /** Commits in one record, unless the volume's request has changed meanwhile. */
-  #change(
+  #commitIfSameRequest(
     { id, verification }: VolumeHome,
     decide: (view: View, home: VolumeHome, ctx: Context) => readonly Change[],
   ): Promise<unknown> {
@@ -186,4 +187,15 @@ export class VolumeVerifier implements ClusterReconciler {
       return { changes: isSame ? decide(view, home, ctx) : [], result: undefined };
     });
   }
+}
+
+/**
+ * Reports whether a change calls for a plan.
+ * @param isScheduled whether disaster recovery is set up. Without it, only requests and the tasks of running verifications matter.
+ */
+function affectsVerifications(change: Applied, isScheduled: boolean): boolean {
+  if (change.kind === 'task')
+    return change.after?.spec?.ContainerSpec?.Labels?.[verifyLabel] !== undefined;
+  if (isScheduled) return affectsCoverage(change);
+  return change.kind === 'home' && change.after?.verification?.request !== undefined;
 }

@@ -47,6 +47,7 @@ interface Failure {
 /**
  * Has CSI plugins create, attach, detach and remove the volumes of the cluster. Steps of different volumes run side by side, and
  * a plugin that is slow or fails delays only its own volumes. A new leader repeats what it finds undone, which CSI allows.
+ * Each such action is a "step". A plan begins the due steps in the background, and each step triggers another plan when it ends.
  */
 export class VolumeReconciler implements ClusterReconciler {
   readonly name = 'volumes';
@@ -61,19 +62,16 @@ export class VolumeReconciler implements ClusterReconciler {
   }
 
   readonly observe = (applied: readonly Applied[]): boolean => {
-    const isDue = applied.some(
-      (change) =>
-        change.kind === 'volume' ||
-        (change.kind === 'node' && changesNodeAvailability(change)) ||
-        (change.kind === 'task' && (change.before?.volumes ?? change.after?.volumes) !== undefined),
-    );
     // Steps that failed on a node may succeed after its state or its plugins have changed.
     for (const change of applied)
-      if (change.kind === 'node' && changesNodeAvailability(change))
-        for (const [key, { nodeId }] of this.#failed)
-          if (nodeId === change.id) this.#failed.delete(key);
-    return isDue;
+      if (change.kind === 'node' && changesNodeAvailability(change)) this.#endBackoffsOn(change.id);
+    return applied.some(affectsVolumes);
   };
+
+  #endBackoffsOn(nodeId: string): void {
+    for (const [key, failure] of this.#failed)
+      if (failure.nodeId === nodeId) this.#failed.delete(key);
+  }
 
   readonly plan = async (): Promise<PlanOutcome> => {
     const { view, now } = this.#ports;
@@ -96,32 +94,38 @@ export class VolumeReconciler implements ClusterReconciler {
 
   /** Starts a step in the background, in its plugin's queue. A failure is recorded, and the step is retried after a backoff. */
   #begin(volume: ClusterVolume, step: VolumeStep): void {
-    const { report, wake, now } = this.#ports;
-    const key = keyOf(volume, step);
     this.#running.set(volume.id, [...(this.#running.get(volume.id) ?? []), step]);
-    const driver = volume.spec.Driver.Name;
     const work = this.#queues
-      .run(driver, () => this.#run(volume.id, step))
+      .run(volume.spec.Driver.Name, () => this.#run(volume.id, step))
       .then(
-        () => this.#failed.delete(key),
-        (error: unknown) => {
-          const times = (this.#failed.get(key)?.times ?? 0) + 1;
-          const until = now() + backoffMs(backoff, times);
-          this.#failed.set(key, { volumeId: volume.id, nodeId: nodeOfStep(step), times, until });
-          const { Name, Driver } = volume.spec;
-          const reason = driverErrorText(error, { driver_opts: Driver.Options }, [Name]);
-          const about = { volume: volume.id, driver, step: step.do, error: reason };
-          report('volume_step_failed', about, 'warn');
-          return this.#recordFailure(volume.id, step, reason);
-        },
+        () => this.#failed.delete(keyOf(volume, step)),
+        (error: unknown) => this.#onFailure(volume, step, error),
       )
-      .finally(() => {
-        const others = this.#running.get(volume.id)?.filter((one) => !isSameStep(one, step)) ?? [];
-        if (others.length > 0) this.#running.set(volume.id, others);
-        else this.#running.delete(volume.id);
-        wake(this.name);
-      });
-    background(work, report, 'volume_step_failed');
+      .finally(() => this.#onEnd(volume.id, step));
+    background(work, this.#ports.report, 'volume_step_failed');
+  }
+
+  /** Starts a failed step's backoff, logs the failure, and records it on the volume. */
+  #onFailure(volume: ClusterVolume, step: VolumeStep, error: unknown): Promise<void> {
+    const { report, now } = this.#ports;
+    const key = keyOf(volume, step);
+    const times = (this.#failed.get(key)?.times ?? 0) + 1;
+    const until = now() + backoffMs(backoff, times);
+    this.#failed.set(key, { volumeId: volume.id, nodeId: nodeOfStep(step), times, until });
+    const { Name, Driver } = volume.spec;
+    const reason = driverErrorText(error, { driver_opts: Driver.Options }, [Name]);
+    const about = { volume: volume.id, driver: Driver.Name, step: step.do, error: reason };
+    report('volume_step_failed', about, 'warn');
+    return this.#recordFailure(volume.id, step, reason);
+  }
+
+  /** Removes an ended step from `#running`, and triggers the plan that begins the next steps. */
+  #onEnd(volumeId: string, step: VolumeStep): void {
+    const { wake } = this.#ports;
+    const remaining = this.#running.get(volumeId)?.filter((one) => !isSameStep(one, step)) ?? [];
+    if (remaining.length > 0) this.#running.set(volumeId, remaining);
+    else this.#running.delete(volumeId);
+    wake(this.name);
   }
 
   async #run(id: string, step: VolumeStep): Promise<void> {
@@ -170,6 +174,14 @@ export class VolumeReconciler implements ClusterReconciler {
 
 const keyOf = ({ id }: ClusterVolume, step: VolumeStep): string =>
   [id, step.do, nodeOfStep(step)].join(' ');
+
+/** Reports whether a change concerns a volume, a node's availability, or a task that uses volumes. */
+function affectsVolumes(change: Applied): boolean {
+  if (change.kind === 'node') return changesNodeAvailability(change);
+  if (change.kind === 'task')
+    return (change.before?.volumes ?? change.after?.volumes) !== undefined;
+  return change.kind === 'volume';
+}
 
 /** Reports whether a node was added or removed, or has changed its state or its CSI plugins. */
 const changesNodeAvailability = ({ before, after }: Extract<Applied, { kind: 'node' }>): boolean =>
