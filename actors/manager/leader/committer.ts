@@ -86,7 +86,12 @@ const outcomeSearchMs = 5_000;
 
 /**
  * Writes the leader's decisions to the state log by group commit. A record is "in flight" from its append until its outcome is known.
- * The proposals that arrive meanwhile form the next record.
+ * The proposals that arrive meanwhile form the next record. Each record goes through these steps:
+ * 1. `#decide` runs the queued proposals on the "draft", a copy of the store in which each decision sees the changes of those before it.
+ * 2. `#write` appends the record, and retries until its outcome is known.
+ * 3. `#commit` applies the record to the replica, and `#settle` gives each caller its result.
+ *
+ * A proposal with `canWait` "piggybacks": shortly after another proposal's record, it waits outside the queue to share the next one.
  *
  * Three methods end the committer. All refuse new and queued proposals, and they differ in what happens to the record in flight:
  * - `finish` keeps writing the record, and resolves when the record has its outcome.
@@ -107,11 +112,13 @@ export class Committer {
   #epoch: number;
   /** The index of the last committed record that the draft contains. */
   #draftIndex: number;
-  #running = false;
+  /** Whether the loop in `#commitAll` is running. */
+  #isCommitting = false;
   /** Resolves when no record is in flight any longer. */
-  #run: Promise<void> = Promise.resolve();
+  #committing: Promise<void> = Promise.resolve();
   /** Whether new proposals are refused. */
   #isFinishing = false;
+  /** The fault with which all proposals are refused. It is set once the committer has stopped or retired. */
   #stopFault: Fault | undefined;
   /** Until when a deposed leader searches the log for its record in flight. It does not write the record again. */
   #searchUntil = Number.NEGATIVE_INFINITY;
@@ -162,24 +169,30 @@ export class Committer {
       const waiting = { decide, always, resolve, reject, deadline, origin } as QueuedProposal;
       const waitMs = origin.canWait ? this.#piggybackUntil - clock.now() : 0;
       if (waitMs <= 0) return this.#enqueue([waiting]);
-      if (this.#piggybacking.push(waiting) === 1)
-        clock.setTimeout(
-          () => this.#piggybacking[0] === waiting && this.#enqueue(this.#piggybacking.splice(0)),
-          waitMs,
-        );
+      this.#piggyback(waiting, waitMs);
     });
+  }
+
+  /** Lets a proposal wait for another proposal's record. The first to wait sets a timer, which queues them all if no such record comes. */
+  #piggyback(proposal: QueuedProposal, waitMs: number): void {
+    this.#piggybacking.push(proposal);
+    if (this.#piggybacking.length > 1) return;
+    this.#ports.clock.setTimeout(() => {
+      const isStillWaiting = this.#piggybacking[0] === proposal;
+      if (isStillWaiting) this.#enqueue(this.#piggybacking.splice(0));
+    }, waitMs);
   }
 
   #enqueue(proposals: readonly QueuedProposal[]): void {
     this.#queue.push(...proposals);
-    if (!this.#running) this.#run = this.#commitAll().catch(this.#ports.onCrash);
+    if (!this.#isCommitting) this.#committing = this.#commitAll().catch(this.#ports.onCrash);
   }
 
   /** Refuses new and queued proposals. Resolves when the record in flight has its outcome, however long that takes. */
   finish(): Promise<void> {
     this.#isFinishing = true;
     this.#refuseWaiting(noLeader());
-    return this.#run;
+    return this.#committing;
   }
 
   /** Refuses all proposals and applies no more records. A record that still reaches the log is applied by the replica's next catch-up. */
@@ -206,7 +219,7 @@ export class Committer {
   }
 
   async #commitAll(): Promise<void> {
-    this.#running = true;
+    this.#isCommitting = true;
     try {
       while (this.#queue.length > 0 && this.#stopFault === undefined) {
         // The log is closed when a new one, the next generation, replaces it. Records appended after that would not count.
@@ -217,7 +230,7 @@ export class Committer {
       this.stop();
       throw error;
     } finally {
-      this.#running = false;
+      this.#isCommitting = false;
     }
   }
 
@@ -241,12 +254,13 @@ export class Committer {
     }
   }
 
+  /** Writes the decided record, applies it to the replica, and resolves or rejects each of its proposals. */
   async #commit(index: number, at: number, decided: Decided): Promise<void> {
     const { replica } = this.#ports;
     const { responses, changes, packed, causes, traces } = decided;
     // Without changes no record is needed, unless another manager may have written: only an append then proves that the state is current.
-    const idle = changes.length === 0 && !responses.some((a) => a.waiting.always);
-    if (idle && this.#ports.isNewest()) return this.#settle(responses, replica.store.index);
+    const isEmpty = changes.length === 0 && !responses.some(({ waiting }) => waiting.always);
+    if (isEmpty && this.#ports.isNewest()) return this.#settle(responses, replica.store.index);
     const entry: LogEntry = {
       generation: this.#ports.generation,
       epoch: this.#epoch,
@@ -272,17 +286,13 @@ export class Committer {
     }
     // The committer has stopped and the replica's journal may be closed, so the record is not applied here. The callers still get their
     // results if the replica's next catch-up applies the record in time.
-    if (writeResult === 'written' && (await this.#isApplied(index)))
+    if (writeResult === 'written' && (await this.#waitUntilApplied(index)))
       return this.#settle(responses, index);
-    // `noLeader` tells the caller that nothing was done, and `lostLeadership` that the outcome is unknown. A decision that threw gets
-    // `noLeader` instead of its own error, because it may have seen an outdated state.
-    for (const response of responses)
-      response.waiting.reject(
-        writeResult === 'lost' || 'error' in response ? noLeader() : lostLeadership(),
-      );
+    rejectUncommitted(responses, writeResult);
   }
 
-  #isApplied(index: number): Promise<boolean> {
+  /** Waits until the replica has the record, but not beyond `#searchUntil`. Resolves with whether it has. */
+  #waitUntilApplied(index: number): Promise<boolean> {
     const { clock, replica } = this.#ports;
     return replica.reached(index, clock, Math.max(0, this.#searchUntil - clock.now()));
   }
@@ -314,7 +324,9 @@ export class Committer {
         // A decision that does not fit waits for the next record. If it does not even fit into an empty record, it is refused.
         if (decision === undefined && responses.length > 0) break;
         if (decision === undefined) throw tooLarge();
-        const [first, count] = [changes.length, decision.changes.length];
+        // The record names the range of changes that each command and each trace has caused.
+        const first = changes.length;
+        const count = decision.changes.length;
         this.#extendDraft({ index, at, changes: decision.changes }, changes);
         const { cause, traceparent } = waiting.origin;
         if (cause !== undefined && count > 0) causes.push({ ...cause, first, count });
@@ -363,7 +375,7 @@ export class Committer {
         const outcome = await stateLog.append(index - 1, data);
         if (outcome.kind === 'committed') return 'written';
       }
-      const found = await this.#find(index, data);
+      const found = await this.#readOutcome(index, data);
       if (found === 'lost') this.#depose();
       if (found !== 'unknown') return found;
       if (this.#stopFault !== undefined && clock.now() >= this.#searchUntil) return 'unknown';
@@ -376,7 +388,7 @@ export class Committer {
   }
 
   /** Reads the log to learn whether our record is at `index`. Another writer's record counts only if the stream's leader confirms it. */
-  async #find(index: number, data: Uint8Array): Promise<WriteResult> {
+  async #readOutcome(index: number, data: Uint8Array): Promise<WriteResult> {
     const { stateLog } = this.#ports;
     const isOurs = (record: LogRecord): boolean => Buffer.compare(record.data, data) === 0;
     // A failed read proves nothing: the outcome stays unknown, and the caller tries again.
@@ -396,9 +408,9 @@ export class Committer {
 
   #refuseOverdue(): void {
     const now = this.#ports.clock.now();
-    const overdue = this.#queue.filter((w) => w.deadline <= now);
+    const overdue = this.#queue.filter(({ deadline }) => deadline <= now);
     if (overdue.length === 0) return;
-    this.#queue = this.#queue.filter((w) => w.deadline > now);
+    this.#queue = this.#queue.filter(({ deadline }) => deadline > now);
     for (const waiting of overdue) waiting.reject(noLeader());
   }
 
@@ -410,6 +422,18 @@ export class Committer {
     for (const response of responses)
       if ('error' in response) response.waiting.reject(response.error);
       else response.waiting.resolve({ result: response.result, index });
+  }
+}
+
+/**
+ * Rejects the proposals of a record that this manager has not applied. `noLeader` tells the caller that nothing was done, and
+ * `lostLeadership` that the outcome is unknown. A decision that threw gets `noLeader` instead of its own error, because it may have seen
+ * an outdated state.
+ */
+function rejectUncommitted(responses: readonly ProposalResponse[], writeResult: WriteResult): void {
+  for (const response of responses) {
+    const wasNothingDone = writeResult === 'lost' || 'error' in response;
+    response.waiting.reject(wasNothingDone ? noLeader() : lostLeadership());
   }
 }
 

@@ -18,13 +18,20 @@ export function logClock(
 ): () => number {
   let time = Math.max(at, wallNow());
   let readAt = clock.now();
+  /** When the wall clock was first seen far ahead of the log's time, on the monotonic clock. Undefined while it is not. */
   let jumpedAt: number | undefined;
   return () => {
-    const [now, wall] = [clock.now(), wallNow()];
+    const now = clock.now();
+    const wall = wallNow();
     const elapsed = now - readAt;
     readAt = now;
-    if (wall > time + elapsed + stepMsMax && now - (jumpedAt ??= now) < confirmMs) time += elapsed;
-    else {
+    const isWallFarAhead = wall > time + elapsed + stepMsMax;
+    if (isWallFarAhead) jumpedAt ??= now;
+    const isJumpUnconfirmed = isWallFarAhead && now - (jumpedAt ?? now) < confirmMs;
+    if (isJumpUnconfirmed) {
+      time += elapsed;
+    } else {
+      // Follow the wall clock. If it is behind, run slightly slow until it has caught up.
       time = Math.max(wall, time + elapsed * slewRate);
       jumpedAt = undefined;
     }

@@ -209,18 +209,20 @@ export class Heartbeats {
   }
 
   receive(nodeId: string, heartbeat: Heartbeat): void {
-    const heard = this.#nodes.get(nodeId);
+    const state = this.#nodes.get(nodeId);
     const now = this.#clock.now();
-    const waitMs = heard === undefined ? 0 : heard.at + limits.heartbeatEveryMsMin - now;
-    if (heard?.pending !== undefined) this.#nodes.set(nodeId, { ...heard, pending: heartbeat });
-    else if (heard === undefined || waitMs <= 0) this.#pass(nodeId, heartbeat);
-    else {
-      const timer = this.#clock.setTimeout(() => {
-        const pending = this.#nodes.get(nodeId)?.pending;
-        if (pending !== undefined) this.#pass(nodeId, pending);
-      }, waitMs);
-      this.#nodes.set(nodeId, { at: heard.at, pending: heartbeat, timer });
+    if (state === undefined) return this.#pass(nodeId, heartbeat);
+    if (state.pending !== undefined) {
+      this.#nodes.set(nodeId, { ...state, pending: heartbeat });
+      return;
     }
+    const waitMs = state.at + limits.heartbeatEveryMsMin - now;
+    if (waitMs <= 0) return this.#pass(nodeId, heartbeat);
+    const timer = this.#clock.setTimeout(() => {
+      const pending = this.#nodes.get(nodeId)?.pending;
+      if (pending !== undefined) this.#pass(nodeId, pending);
+    }, waitMs);
+    this.#nodes.set(nodeId, { at: state.at, pending: heartbeat, timer });
   }
 
   forget(nodeId: string): void {

@@ -13,14 +13,16 @@ interface Round {
   readonly end: () => void;
 }
 
-/**
- * First pause before the state is sent again, which doubles each time, and the longest wait for nodes, ms. The wait matters because a
- * busy node keeps sending clients to a task that is about to stop. A lost node is declared down by the end of it.
- */
+/** The pause before the state is first sent again, ms. It doubles with each attempt. */
 const resendMs = 300;
+/** The longest wait for nodes, ms. A lost node is declared down by the end of it. */
 const limitMs = 3_000;
 
-/** Tracks which nodes have yet to apply the newest state of one table. */
+/**
+ * Tracks which nodes have yet to apply the newest state of one table. Each state that is sent begins a "round", which ends when all its
+ * nodes have acknowledged the state, or after `limitMs`. Callers wait for it because a node with an old table keeps sending clients to a
+ * task that is about to stop.
+ */
 export class AckRounds {
   readonly #ports: AckRoundsPorts;
   readonly #open = new Set<Round>();
@@ -38,14 +40,15 @@ export class AckRounds {
       if (missing.size === 0) return resolve();
       const { clock, resend, giveUp } = this.#ports;
       let timer: number;
-      const wait = (ms: number, leftMs: number): void => {
+      const wait = (pauseMs: number, leftMs: number): void => {
         timer = clock.setTimeout(() => {
+          const isAtLimit = pauseMs >= leftMs;
           // At the time limit the round ends, unless `giveUp` declines: then the wait starts over.
-          if (ms >= leftMs && giveUp(missing)) return end();
-          if (ms < leftMs) wait(Math.min(2 * ms, leftMs - ms), leftMs - ms);
-          else wait(resendMs, limitMs);
+          if (isAtLimit && giveUp(missing)) return end();
+          if (isAtLimit) wait(resendMs, limitMs);
+          else wait(Math.min(2 * pauseMs, leftMs - pauseMs), leftMs - pauseMs);
           resend(missing);
-        }, ms);
+        }, pauseMs);
       };
       const end = (): void => {
         clock.clearTimeout(timer);
@@ -60,8 +63,11 @@ export class AckRounds {
 
   /** Records that a node has applied the state `index`, and with it all earlier ones. */
   acknowledged(nodeId: string, index: number): void {
-    for (const { index: sent, missing, end } of this.#open)
-      if (sent <= index && missing.delete(nodeId) && missing.size === 0) end();
+    for (const round of this.#open) {
+      if (round.index > index) continue;
+      const wasMissing = round.missing.delete(nodeId);
+      if (wasMissing && round.missing.size === 0) round.end();
+    }
   }
 
   stop(): void {

@@ -45,8 +45,8 @@ export class ProxyFeed {
   readonly #id: string;
   /** The sites (the host names that the proxies serve), with the versions of their changes. */
   readonly #sites = new SiteLog();
-  /** The newest request of each node. */
-  readonly #waiting = new Map<string, SitesRequest & Pick<BusMessage, 'reply'>>();
+  /** The newest poll of each node, until it gets a response. */
+  readonly #openPolls = new Map<string, SitesRequest & Pick<BusMessage, 'reply'>>();
   readonly #changes = new ChangeSignal();
   /** Whether `#sites` must be rebuilt from the store. */
   #isStale = true;
@@ -57,17 +57,9 @@ export class ProxyFeed {
   }
 
   async run(scope: AbortSignal): Promise<void> {
-    const { clock, committer, replica, mayServe, report } = this.#ports;
+    const { clock, committer, replica, mayServe } = this.#ports;
     const subscriptions = [
-      new Admission(this.#ports).listen('sites', ({ subject, body, reply }) => {
-        const [nodeId, checks] = [subjects.agentOf(subject), checksReportFrom(body)];
-        const recorded = checks && respond(reply, () => this.#record(nodeId, checks));
-        if (recorded) return background(recorded, report, 'site_checks_not_recorded');
-        const request = sitesRequestFrom(body);
-        if (request === undefined || reply === undefined) return;
-        this.#waiting.set(nodeId, { ...request, reply });
-        this.#changes.notify();
-      }),
+      new Admission(this.#ports).listen('sites', (message) => this.#onMessage(message)),
       replica.watch((applied) => {
         if (replica.store.count('proxy') === 0 || !applied.some(affectsSites)) return;
         this.#isStale = true;
@@ -88,7 +80,21 @@ export class ProxyFeed {
     }
   }
 
-  async #record(nodeId: string, { taskId, checked }: ChecksReport): Promise<void> {
+  /** Handles a node's message, which is either a report of its proxy's checks or a poll for changed sites. */
+  #onMessage({ subject, body, reply }: BusMessage): void {
+    const nodeId = subjects.agentOf(subject);
+    const checks = checksReportFrom(body);
+    if (checks) {
+      const recorded = respond(reply, () => this.#recordChecks(nodeId, checks));
+      return background(recorded, this.#ports.report, 'site_checks_not_recorded');
+    }
+    const request = sitesRequestFrom(body);
+    if (request === undefined || reply === undefined) return;
+    this.#openPolls.set(nodeId, { ...request, reply });
+    this.#changes.notify();
+  }
+
+  async #recordChecks(nodeId: string, { taskId, checked }: ChecksReport): Promise<void> {
     if (this.#ports.diskSpace() !== 'enough') throw reportsDelayedFault();
     await this.#ports.committer.propose((view) => ({
       changes: sitesChecked(view, nodeId, taskId, checked),
@@ -96,13 +102,14 @@ export class ProxyFeed {
     }));
   }
 
+  /** Responds to each open poll for which there are changes. The other polls stay open. */
   #respond(): void {
-    for (const [nodeId, { reply, ...request }] of this.#waiting) {
+    for (const [nodeId, { reply, ...request }] of this.#openPolls) {
       const response = this.#runsProxy(nodeId)
         ? this.#pageFor(request)
         : { ok: false, error: wireFault(new Fault('NotFound', 'this node runs no proxy')) };
       if (response === undefined) continue;
-      this.#waiting.delete(nodeId);
+      this.#openPolls.delete(nodeId);
       reply?.(response);
     }
   }
