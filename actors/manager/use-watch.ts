@@ -26,6 +26,7 @@ export interface UseWatchPorts extends LoadPorts {
  */
 export class UseWatch implements RealUse {
   readonly #ports: UseWatchPorts;
+  /** The IDs of the services with that label. */
   readonly #services = new Set<string>();
   readonly #nodes = new SmoothedReports<NodeUse>();
   readonly #tasks = new SmoothedReports<Amounts>();
@@ -57,11 +58,12 @@ export class UseWatch implements RealUse {
   }
 
   #observe(applied: readonly Applied[]): void {
-    for (const { kind, id, after } of applied)
+    for (const { kind, id, after } of applied) {
+      const isDeleted = after === undefined;
       if (kind === 'service') this.#trackService(id, after);
-      else if (after !== undefined) continue;
-      else if (kind === 'node') this.#nodes.delete(id);
-      else if (kind === 'task') this.#tasks.delete(id);
+      else if (kind === 'node' && isDeleted) this.#nodes.delete(id);
+      else if (kind === 'task' && isDeleted) this.#tasks.delete(id);
+    }
   }
 
   #trackService(id: string, service: Service | undefined): void {
@@ -73,7 +75,8 @@ export class UseWatch implements RealUse {
   /** Subscribes to the nodes' reports when the first such service appears, and unsubscribes when the last one is gone. */
   #updateSubscriptions(): void {
     const isNeeded = this.#services.size > 0;
-    if (isNeeded === this.#unsubscribes.length > 0) return;
+    const isSubscribed = this.#unsubscribes.length > 0;
+    if (isNeeded === isSubscribed) return;
     for (const end of this.#unsubscribes) end();
     this.#nodes.clear();
     this.#tasks.clear();

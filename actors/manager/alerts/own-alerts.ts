@@ -42,17 +42,19 @@ export class OwnAlerts {
   /** Checks for problems periodically and responds to other managers' presence checks, until the scope is aborted. */
   async run(scope: AbortSignal): Promise<void> {
     const { bus, nodeId, clock, view, report, writeError } = this.#ports;
-    const end = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) =>
+    const unsubscribe = bus.subscribe(subjects.manager(nodeId, 'present'), ({ reply }) =>
       reply?.(compact({ writeError: writeError?.()?.error })),
     );
     try {
-      for (; !scope.aborted; await tick(clock, checkEveryMs(view), scope))
+      while (!scope.aborted) {
         // Nothing else would report a lost quorum, so the loop continues after a failed check.
         await this.#check().catch((error: unknown) =>
           report('alerts_not_watched', { error: errorText(error) }, 'warn'),
         );
+        await tick(clock, checkEveryMs(view), scope);
+      }
     } finally {
-      end();
+      unsubscribe();
     }
   }
 
@@ -60,8 +62,10 @@ export class OwnAlerts {
     const { view, wallNow } = this.#ports;
     if (!isAlerting(view)) return;
     const { targets: stored, silencedUntil = 0 } = alertingOf(view) as Alerting;
-    const [found, now] = [await this.#problems(), wallNow()];
-    const open = this.#tracker.next(view, found, this.#state.open, now, now < silencedUntil);
+    const found = await this.#problems();
+    const now = wallNow();
+    const isSilenced = now < silencedUntil;
+    const open = this.#tracker.next(view, found, this.#state.open, now, isSilenced);
     // The targets' settings come from the store. Their delivery state, such as the alerts sent so far (`told`), is this manager's own.
     const targets = stored.map(({ name, type, secret, syntax }) => ({
       told: [],
@@ -93,14 +97,12 @@ export class OwnAlerts {
     // All managers see a swarm-wide problem, so only one reports it. A manager that has the alert open keeps it until it is resolved.
     const isReportingManager = found.some(isOfSwarm) && (await this.#hasLowestReachableId());
     const host = hostOfNode(view, nodeId);
-    return found
-      .flatMap((one) => {
-        if (!isOfSwarm(one)) return { ...one, name: `Manager ${host}` };
-        return isReportingManager || isAlreadyOpen(one)
-          ? { ...one, why: `${one.why} Reported by ${host}.` }
-          : [];
-      })
-      .map((one) => withDefaults(view, one));
+    const toReport = found.flatMap((problem) => {
+      if (!isOfSwarm(problem)) return [{ ...problem, name: `Manager ${host}` }];
+      if (!isReportingManager && !isAlreadyOpen(problem)) return [];
+      return [{ ...problem, why: `${problem.why} Reported by ${host}.` }];
+    });
+    return toReport.map((problem) => withDefaults(view, problem));
   }
 
   /** Reports whether this manager has the lowest ID among the reachable managers, and so should send the swarm-wide alerts. */

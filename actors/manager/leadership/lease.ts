@@ -34,7 +34,13 @@ export type LeaseChange =
   | { readonly type: 'kept'; readonly kept: Readonly<Record<string, number>> }
   | { readonly type: 'crashed'; readonly error: unknown };
 
-/** The leader's lease for one term. It also tracks what heartbeat responses reveal about the other managers. */
+/**
+ * The leader's lease for one term: its right to serve requests, which lasts while a majority of the managers acknowledges its heartbeats.
+ * `lease.machine.ts` times the heartbeats. This class sends them, and tracks what the replies reveal about each other manager:
+ * - It is "supporting" if its last reply acknowledged the heartbeat.
+ * - It is "silent" if it did not reply to the last heartbeat.
+ * - It is "absent" if several heartbeats could not even be delivered, because it is not connected to the bus.
+ */
 export class Lease {
   readonly #ports: LeasePorts;
   readonly #machinePorts: LeaseMachinePorts;
@@ -127,13 +133,14 @@ export class Lease {
     return persistedByAll(this.#ports.managers(), this.#ports.nodeId, this.#responses.kept);
   }
 
+  /** Returns what the machine has recorded from the managers' replies. */
   get #responses() {
     return this.#child.actor.getSnapshot().context;
   }
 
   /** Sends one heartbeat to a manager, and records whether that manager is supporting, absent or silent. Returns the reply, if any. */
   async #heartbeat(manager: string): Promise<HeartbeatReply | undefined> {
-    const { bus, nodeId, term, replica, managers, emit } = this.#ports;
+    const { bus, nodeId, term, replica, emit } = this.#ports;
     const kept = { ...Object.fromEntries(this.#responses.kept), [nodeId]: replica.persistedIndex };
     emit({ type: 'kept', kept });
     const body: LeaderHeartbeat = { ...term, nodeId, index: replica.store.index, kept };
@@ -147,19 +154,28 @@ export class Lease {
     if (reply === undefined) this.#support.delete(manager);
     else this.#support.set(manager, reply.ok);
     this.#responded.notify();
-    // The count of undelivered heartbeats is reset in three cases:
-    // - The manager is joining. It misses heartbeats until it has the state.
-    // - The manager has acknowledged this heartbeat.
-    // - The manager has never acknowledged a heartbeat, but has replied, which shows that it is present.
-    const isJoining = !managers().includes(manager);
-    if (isJoining || reply?.ok === true || (reply && this.acknowledgedAt(manager) === undefined))
-      this.#undelivered.delete(manager);
-    if (reply !== undefined) this.#silent.delete(manager);
-    else if (!this.#silent.has(manager)) {
-      this.#silent.add(manager);
-      emit({ type: 'silent', manager });
-    }
+    if (this.#endsAbsence(manager, reply)) this.#undelivered.delete(manager);
+    this.#trackSilence(manager, reply !== undefined);
     if (!this.#isOver) emit({ type: 'heartbeat' });
     return reply;
+  }
+
+  /** Reports whether a manager's count of undelivered heartbeats starts again after this reply, or this lack of one. */
+  #endsAbsence(manager: string, reply: HeartbeatReply | undefined): boolean {
+    // A joining manager misses heartbeats until it has the state.
+    const isJoining = !this.#ports.managers().includes(manager);
+    if (isJoining) return true;
+    if (reply === undefined) return false;
+    // Before a manager's first acknowledgement, any reply shows that it is present.
+    return reply.ok || this.acknowledgedAt(manager) === undefined;
+  }
+
+  /** Emits `silent` once when a manager stops replying. */
+  #trackSilence(manager: string, hasReplied: boolean): void {
+    if (hasReplied) this.#silent.delete(manager);
+    else if (!this.#silent.has(manager)) {
+      this.#silent.add(manager);
+      this.#ports.emit({ type: 'silent', manager });
+    }
   }
 }

@@ -20,6 +20,20 @@ interface Reopened {
   readonly lines: readonly LogChunk[];
 }
 
+/** The time between two consecutive lines, in which lines may have been lost. */
+type Pause = Parameters<DeletedSpan['add']>[0];
+
+/** What reopening the log has revealed about a suspected gap. */
+interface GapVerdict {
+  /** The next line's file is deleted, so only the current read still has that line. */
+  readonly isDeleted: boolean;
+  /** A line existed at the end of the deleted span, but both reads are already past its time. */
+  readonly isPassedOver: boolean;
+  readonly isLossCertain: boolean;
+  /** The pause that is probably a gap, if any. */
+  readonly guess: Pause | undefined;
+}
+
 /** The `tail` values to try when reopening a log, until one includes the last line. Without a tail, the engine scans the whole log. */
 const tails = [16_384, 65_536, 262_144, limits.logTailLinesMax, 'all'].map(String);
 
@@ -64,10 +78,14 @@ export class FollowedLog {
 
   /** Yields a batch's lines, and checks each suspected gap before it continues. */
   async *#yieldBatch(batch: readonly LogChunk[]): AsyncGenerator<LogItem, void> {
-    for (let unread = batch, isChecked = false; unread.length > 0; isChecked = true) {
-      const { lines, rest } = this.#takeUntilSuspect(unread, isChecked);
+    let unread = batch;
+    let isChecked = false;
+    while (unread.length > 0) {
+      const { lines, remaining } = this.#takeUntilSuspect(unread, isChecked);
       if (lines.length > 0) yield lines;
-      unread = rest.length === 0 ? rest : yield* this.#resolveGap(rest);
+      if (remaining.length === 0) return;
+      unread = yield* this.#resolveGap(remaining);
+      isChecked = true;
     }
   }
 
@@ -78,40 +96,43 @@ export class FollowedLog {
   #takeUntilSuspect(
     batch: readonly LogChunk[],
     isChecked: boolean,
-  ): { readonly lines: readonly LogChunk[]; readonly rest: readonly LogChunk[] } {
+  ): { readonly lines: readonly LogChunk[]; readonly remaining: readonly LogChunk[] } {
     const { delivery } = this.#read;
     const lines: LogChunk[] = [];
-    let [millisecond, time] = ['none', Number.NaN];
+    let parsedPrefix = 'none';
+    let time = Number.NaN;
     for (const [at, chunk] of batch.entries()) {
       const text = timeOf(chunk.data);
       // Parsing each line's time would slow down a busy log, so it is parsed only if its first 23 characters (up to the ms) have changed.
-      if (text?.startsWith(millisecond) === false)
-        [millisecond, time] = [text.slice(0, 23), Date.parse(text)];
+      if (text?.startsWith(parsedPrefix) === false) {
+        parsedPrefix = text.slice(0, 23);
+        time = Date.parse(text);
+      }
       const needsCheck = at > 0 || !isChecked;
       const endsSpan = this.#deletedSpan !== undefined && time >= this.#deletedSpan.until;
       if (needsCheck && (endsSpan || this.#backlog.maySkipTo(time, delivery)))
-        return { lines, rest: batch.slice(at) };
+        return { lines, remaining: batch.slice(at) };
       const line = this.#position.take(chunk, text);
       if (line === undefined) continue;
       if (!Number.isNaN(time)) this.#backlog.add(time, chunk.data.length, delivery);
       lines.push(line);
     }
-    return { lines, rest: [] };
+    return { lines, remaining: [] };
   }
 
   /**
-   * Checks a suspected gap before `rest`, the current read's next lines, and returns the lines with which the log continues. Inside a
+   * Checks a suspected gap before `remaining`, the current read's next lines, and returns the lines with which the log continues. Inside a
    * deleted span, the pause is only remembered. Otherwise the log is reopened, and the first line of the new read decides:
-   * - If it is earlier than `rest`, the current read has skipped lines. The log continues with the new read.
-   * - If it has the same time, the new read has nothing more. The log continues with `rest`.
-   * - If it is later, the file of `rest` is deleted. The log continues with `rest`, and a deleted span begins.
-   * - If the log cannot be reopened, it continues with `rest`. The lines that exist by now are treated as a deleted span.
+   * - If it is earlier than `remaining`, the current read has skipped lines. The log continues with the new read.
+   * - If it has the same time, the new read has nothing more. The log continues with `remaining`.
+   * - If it is later, the file of `remaining` is deleted. The log continues with `remaining`, and a deleted span begins.
+   * - If the log cannot be reopened, it continues with `remaining`. The lines that exist by now are treated as a deleted span.
    * Before returning, this yields a notice if lines are certainly or probably lost.
    */
-  async *#resolveGap(rest: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
+  async *#resolveGap(remaining: readonly LogChunk[]): AsyncGenerator<LogItem, readonly LogChunk[]> {
     const { lastTime } = this.#backlog;
-    const nextLineTime = firstTimeOf(rest);
-    const pause = {
+    const nextLineTime = firstTimeOf(remaining);
+    const pause: Pause = {
       after: lastTime,
       ms: nextLineTime - lastTime,
       fitsFile: this.#backlog.fitsFileBefore(nextLineTime),
@@ -120,36 +141,55 @@ export class FollowedLog {
     const span = this.#deletedSpan;
     if (span && nextLineTime < span.until) {
       span.add(pause);
-      return rest;
+      return remaining;
     }
     const reopened = yield* this.#reopen();
     const reopenedTime = reopened ? firstTimeOf(reopened.lines) : nextLineTime;
-    // The reopened log begins after the next line, so that line's file is deleted, and only the current read still has it.
-    const isDeleted = reopenedTime > nextLineTime;
-    // The line at `span.until` existed, but both reads are already past its time, so that line is certainly lost.
-    const isPassedOver = span !== undefined && span.until < Math.min(reopenedTime, nextLineTime);
-    // Whether the pause before the reopened log's first line is long enough for the task to have filled a whole log file.
-    const fitsFile = !isDeleted && this.#backlog.fitsFileBefore(reopenedTime);
-    // The pause that is probably a gap, if any. A pause before the oldest stored line alone proves little: the read may have skipped
-    // to that line, but a rotation also causes a pause.
-    const guess = fitsFile ? pause : span?.likelyGap(isDeleted);
-    if (isPassedOver || (fitsFile && reopenedTime < nextLineTime)) yield { deletedAfter: lastTime };
+    const { isDeleted, isPassedOver, isLossCertain, guess } = this.#judgeGap(
+      pause,
+      span,
+      nextLineTime,
+      reopenedTime,
+    );
+    if (isLossCertain) yield { deletedAfter: lastTime };
     else if (guess && !this.#hasWarned) yield { deletedAfter: guess.after, isGuess: true };
-    this.#hasWarned = isDeleted && (this.#hasWarned || isPassedOver || guess !== undefined);
+    const isLossReported = this.#hasWarned || isPassedOver || guess !== undefined;
+    this.#hasWarned = isDeleted && isLossReported;
     // A log that cannot be reopened is not tried again for the lines that exist by now.
     const until = reopened ? reopenedTime : this.#read.delivery.sentAt;
     this.#deletedSpan = until > nextLineTime ? new DeletedSpan(until) : undefined;
     if (isDeleted && !isPassedOver) this.#deletedSpan?.add(pause);
-    if (reopened === undefined) return rest;
+    if (reopened === undefined) return remaining;
     // Switch to the new read only if it has lines that the current one has skipped.
     if (reopenedTime >= nextLineTime) {
       await this.#close(reopened.read);
-      return rest;
+      return remaining;
     }
     await this.#close(this.#read);
     this.#read = reopened.read;
     this.#position.begin();
     return reopened.lines;
+  }
+
+  /** Compares the time of the current read's next line with that of the reopened log's first line. */
+  #judgeGap(
+    pause: Pause,
+    span: DeletedSpan | undefined,
+    nextLineTime: number,
+    reopenedTime: number,
+  ): GapVerdict {
+    const isDeleted = reopenedTime > nextLineTime;
+    const hasSkippedLines = reopenedTime < nextLineTime;
+    const isPassedOver = span !== undefined && span.until < Math.min(reopenedTime, nextLineTime);
+    // A pause before the oldest stored line alone proves little: the read may have skipped to that line, but a rotation also causes a
+    // pause. So it counts only if it is long enough for the task to have filled a whole log file.
+    const mayHaveMissedFile = !isDeleted && this.#backlog.fitsFileBefore(reopenedTime);
+    return {
+      isDeleted,
+      isPassedOver,
+      isLossCertain: isPassedOver || (mayHaveMissedFile && hasSkippedLines),
+      guess: mayHaveMissedFile ? pause : span?.likelyGap(isDeleted),
+    };
   }
 
   /** Opens the log at the last line, or at its start if that line is deleted. Returns undefined if the node cannot read it any more. */

@@ -10,40 +10,44 @@ export interface QueryOptions {
   readonly isUrgent?: boolean;
   /** The number of further nodes whose response is already known. They count towards the first half. */
   readonly known?: number;
+  /** The least time that the remaining nodes get in an urgent query, ms. */
   readonly stragglerMs?: number;
 }
 
-/** Queries nodes, a few at a time. Resolves with the responses that arrived in time. Never rejects. */
+/**
+ * Queries nodes, a few at a time. Resolves with the responses that arrived in time. Never rejects. All nodes share one timeout. In an
+ * urgent query, it is replaced once half of the nodes have finished, so that a few slow nodes ("stragglers") cannot delay a command.
+ */
 export async function queryNodes<N, A>(
   clock: Clock,
   nodes: readonly N[],
   query: (node: N) => Promise<A | undefined>,
   { isUrgent = false, known = 0, stragglerMs = 250 }: QueryOptions = {},
 ): Promise<readonly A[]> {
-  const found: A[] = [];
+  const responses: A[] = [];
   const queue = new Queue(limits.imageNodesQueriedMax);
-  const end = new AbortController();
+  const timeout = new AbortController();
   const beganAt = clock.now();
-  let timer = clock.setTimeout(() => end.abort(), limits.imageSearchMs);
-  let left = nodes.length;
-  const half = Math.floor((left + known) / 2);
-  // Replaces the overall timeout with the stragglers' one, once half of the nodes have finished.
-  const hurry = (): void => {
+  let timer = clock.setTimeout(() => timeout.abort(), limits.imageSearchMs);
+  let unfinished = nodes.length;
+  const half = Math.floor((unfinished + known) / 2);
+  const startStragglerTimeout = (): void => {
     clock.clearTimeout(timer);
     const limitMs = Math.max(stragglerMs, stragglerFactor * (clock.now() - beganAt));
-    timer = clock.setTimeout(() => end.abort(), limitMs);
+    timer = clock.setTimeout(() => timeout.abort(), limitMs);
   };
-  if (isUrgent && left <= half) hurry();
+  if (isUrgent && unfinished <= half) startStragglerTimeout();
   const queries = nodes.map((node) =>
     queue.run(async () => {
-      if (end.signal.aborted) return;
+      if (timeout.signal.aborted) return;
       const response = await query(node);
-      if (response !== undefined) found.push(response);
-      left -= 1;
-      if (isUrgent && left === half) hurry();
+      if (response !== undefined) responses.push(response);
+      unfinished -= 1;
+      if (isUrgent && unfinished === half) startStragglerTimeout();
     }),
   );
-  await Promise.race([Promise.allSettled(queries), aborted(end.signal)]);
+  await Promise.race([Promise.allSettled(queries), aborted(timeout.signal)]);
   clock.clearTimeout(timer);
-  return [...found];
+  // The result is a copy, because late responses are still added to the list.
+  return [...responses];
 }
