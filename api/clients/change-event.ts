@@ -73,16 +73,18 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
   }
 }
 
-const lifecycle = ({ before, after }: Pick<Applied, 'before' | 'after'>): ActionOf<'service'> =>
-  after === undefined ? 'removed' : before === undefined ? 'created' : 'updated';
+function lifecycle({ before, after }: Pick<Applied, 'before' | 'after'>): ActionOf<'service'> {
+  if (after === undefined) return 'removed';
+  return before === undefined ? 'created' : 'updated';
+}
 
 function taskEvent({ before, after }: AppliedTo<'task'>): BusEvent | undefined {
   const task = after ?? before;
   if (task === undefined) return undefined;
-  const isSame = before?.status.state === after?.status.state;
-  // Without a new state, only a new desired state is an event, and only if the task has not ended.
-  if (isSame && (before?.desired === after?.desired || isTerminal(task.status.state)))
-    return undefined;
+  const hasNewState = before?.status.state !== after?.status.state;
+  // A new desired state matters only while the task has not ended.
+  const hasNewDesiredState = before?.desired !== after?.desired && !isTerminal(task.status.state);
+  if (!hasNewState && !hasNewDesiredState) return undefined;
   return eventOfTask(task, after === undefined ? 'removed' : after.status.state, before);
 }
 
@@ -96,10 +98,7 @@ export function lostTaskEvents(
   changes: readonly Applied[],
   view: Pick<View, 'tasksOfNode'>,
 ): readonly BusEvent[] {
-  // A record may change a node several times, so keep its first `before` and its last `after`.
-  const nodes = new Map<string, Pick<AppliedTo<'node'>, 'before' | 'after'>>();
-  for (const { kind, id, before, after } of changes)
-    if (kind === 'node') nodes.set(id, { before, ...nodes.get(id), after });
+  const nodes = netNodeChanges(changes);
   // If a node is removed within its grace period, its tasks become `orphaned` in the same record. They count as lost at once.
   const orphans = changes.flatMap(({ kind, before, after }) =>
     kind === 'task' && after?.status.state === 'orphaned' && before ? before : [],
@@ -107,12 +106,25 @@ export function lostTaskEvents(
   const tasksOnDownNodes = [...nodes].flatMap(([id, { after }]) =>
     isDown(after) ? [...view.tasksOfNode(id)] : [],
   );
+  const isLostNow = (task: Task): boolean =>
+    !isTerminal(task.status.state) && isNewlyLost(nodes.get(task.nodeId) ?? {}, task);
   return [...tasksOnDownNodes, ...orphans]
-    .filter(
-      (task) => !isTerminal(task.status.state) && isNewlyLost(nodes.get(task.nodeId) ?? {}, task),
-    )
+    .filter(isLostNow)
     .sort((a, b) => compareText(a.id, b.id))
     .map((task) => eventOfTask(task, 'lost', task));
+}
+
+type NodeChange = Pick<AppliedTo<'node'>, 'before' | 'after'>;
+
+/** Returns each changed node's first `before` and last `after`, by node ID, because a record may change a node several times. */
+function netNodeChanges(changes: readonly Applied[]): ReadonlyMap<string, NodeChange> {
+  const nodes = new Map<string, NodeChange>();
+  for (const { kind, id, before, after } of changes) {
+    if (kind !== 'node') continue;
+    const firstChange = nodes.get(id) ?? { before };
+    nodes.set(id, { before: firstChange.before, after });
+  }
+  return nodes;
 }
 
 function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefined): BusEvent {
@@ -141,8 +153,9 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
   const { id, before, after } = change;
   const service = after ?? before;
   if (service === undefined) return undefined;
-  const run = before && after && runOf(before, after);
-  if (!isCommanded && !run && before && after && isBookkeepingOnly(before, after)) return undefined;
+  const run = before && after && jobRunFields(before, after);
+  const isInternal = before && after && isBookkeepingOnly(before, after);
+  if (isInternal && !isCommanded && !run) return undefined;
   // Releases and rollbacks change specs without a command.
   const changed = [...changedFields(change)];
   const { Name, Labels, Mode, TaskTemplate } = service.spec;
@@ -159,7 +172,7 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
       image: TaskTemplate.ContainerSpec.Image,
       mode: Mode,
       ...(service.updateStatus !== undefined && { update: service.updateStatus }),
-      ...(before !== undefined && after !== undefined && previousOf(before, after)),
+      ...(before !== undefined && after !== undefined && previousImageAndReplicas(before, after)),
       ...(changed.length > 0 && { changed }),
       ...run,
     } satisfies DataOf<'service'>,
@@ -167,7 +180,7 @@ function serviceEvent(change: AppliedTo<'service'>, isCommanded: boolean): BusEv
 }
 
 /** Returns the previous image and replica count if they changed, because operators check those first after a failure. */
-function previousOf({ spec: before }: Service, { spec: after }: Service): object {
+function previousImageAndReplicas({ spec: before }: Service, { spec: after }: Service): object {
   const { Image } = before.TaskTemplate.ContainerSpec;
   const replicas = before.Mode.Replicated?.Replicas;
   return {
@@ -180,17 +193,19 @@ function previousOf({ spec: before }: Service, { spec: after }: Service): object
  * Returns the fields for the start of a job's run, or for the recorded end of a scheduled run. The cause of the end is left out, because it
  * may quote a task.
  */
-function runOf(
+function jobRunFields(
   before: Service,
   after: Service,
 ): Pick<DataOf<'service'>, 'run' | 'exitCode'> | undefined {
   if (!isJob(after)) return undefined;
   if (jobRunOf(after) > jobRunOf(before)) return { run: 'started' };
   const end = jobEndOf(after);
-  if (end === undefined || jobEndOf(before) || !scheduleOf(after.spec)) return undefined;
+  const hasJustEnded = end !== undefined && !jobEndOf(before);
+  if (!hasJustEnded || !scheduleOf(after.spec)) return undefined;
   return { run: end.outcome, ...(end.exitCode !== undefined && { exitCode: end.exitCode }) };
 }
 
+/** Reports whether a change left the service's spec and update status as they were. */
 const isBookkeepingOnly = (before: Service, after: Service): boolean =>
   before.specVersion === after.specVersion && before.updateStatus === after.updateStatus;
 

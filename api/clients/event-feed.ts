@@ -42,11 +42,14 @@ export interface EventPage {
  * `first` on. Call it with ascending `part`s: it scans the causes only once, because a record may have thousands of both.
  */
 function causeFinder(causes: readonly Cause[]): (part: number) => Cause | undefined {
-  let next = 0;
+  let position = 0;
   return (part) => {
-    for (let cause = causes[next]; cause !== undefined; cause = causes[++next])
-      if (part < cause.first + cause.count) return part < cause.first ? undefined : cause;
-    return undefined;
+    let cause = causes[position];
+    while (cause !== undefined && part >= cause.first + cause.count) {
+      position += 1;
+      cause = causes[position];
+    }
+    return cause !== undefined && part >= cause.first ? cause : undefined;
   };
 }
 
@@ -100,16 +103,21 @@ export class EventFeed {
       return [{ ...event, data, generation, index, part, at }];
     });
     // Events of lost tasks are numbered after the record's changes.
-    for (const [i, event] of (view ? lostTaskEvents(changes, view) : []).entries())
+    const lostEvents = view ? lostTaskEvents(changes, view) : [];
+    for (const [i, event] of lostEvents.entries())
       events.push({ ...event, generation, index, part: changes.length + i, at });
     this.#upTo = index;
     for (const event of events) this.#events.push(event);
-    // The buffer is trimmed only at twice its retained size, so that it is not copied for every record.
-    if (this.#events.length <= 2 * limits.clientEventsRetained) return events;
+    this.#trim();
+    return events;
+  }
+
+  /** Drops the oldest events once the buffer has twice its retained size, so that it is not copied for every record. */
+  #trim(): void {
+    if (this.#events.length <= 2 * limits.clientEventsRetained) return;
     const dropped = this.#events.length - limits.clientEventsRetained;
     this.#from = this.#events[dropped - 1]?.index ?? this.#from;
     this.#events = this.#events.slice(dropped);
-    return events;
   }
 
   since(at: number): readonly PlacedEvent[] {
@@ -128,8 +136,9 @@ export class EventFeed {
     const first = this.#events.findLastIndex((event) => !isAfter(event, from)) + 1;
     for (const event of this.#events.slice(first)) {
       if (!isWanted(event)) continue;
-      const last = events[limits.clientEventsPerResponse - 1];
-      if (last !== undefined) return { events, next: recordPlaceOf(last), isMore: true };
+      const lastOfFullPage = events[limits.clientEventsPerResponse - 1];
+      if (lastOfFullPage !== undefined)
+        return { events, next: recordPlaceOf(lastOfFullPage), isMore: true };
       events.push(event);
     }
     return { events, next: { after: this.#upTo }, isMore: false };

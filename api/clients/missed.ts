@@ -25,7 +25,14 @@ const managerTimeoutMs = 5_000;
 /** How long the archive is searched for one response, ms. A client that receives few events may therefore get empty pages. */
 const searchTimeoutMs = 2_000;
 
-/** Returns the events that a client has missed: from memory, from this manager's archive, or from another manager. */
+/**
+ * Returns the events that a bus client has missed, one page at a time. The sources are tried in this order:
+ * 1. The feed: this manager's most recent events, in memory.
+ * 2. The archive: this manager's event history on disk.
+ * 3. The other managers, if this manager's history has a gap, as it does if it started later or was disconnected.
+ *
+ * A page is "whole" (`isWhole`) if no event is missing between the requested position and the page's events.
+ */
 export class MissedEvents {
   readonly #options: ClientFrontOptions;
   readonly #feed: EventFeed;
@@ -58,7 +65,8 @@ export class MissedEvents {
   async pending(client: Client, name: string, state: ConsumerState): Promise<PastPage> {
     const { position, filter } = state;
     const page = await this.#page(client, { ...position, filter });
-    if (page.events.length === 0 && page.isWhole && !this.#feed.hasEventsAfter(position)) {
+    const isNothingPending = page.events.length === 0 && page.isWhole;
+    if (isNothingPending && !this.#feed.hasEventsAfter(position)) {
       const note = { client: client.id, name, seen: { position, filter }, emptyUpTo: page.next };
       await this.#options.manager.command('consumer.note', note);
     }
@@ -93,23 +101,26 @@ export class MissedEvents {
     request: MissedRequest,
   ): Promise<PastPage> {
     const { bus, manager, nodeId } = this.#options;
-    const others = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
+    const peers = [...manager.view().managers()].filter(({ id }) => id !== nodeId);
     const body = { client: client.id, allow: client.spec.Allow, asked: request };
     const pagesWithGaps = [localPage];
-    const silent: Node[] = [];
+    const silentPeers: Node[] = [];
     /** Rejects unless the manager has a page without a gap, so that `Promise.any` goes on waiting for the others. */
-    const requestWholePage = async (other: Node): Promise<PastPage> => {
+    const requestWholePage = async (peer: Node): Promise<PastPage> => {
       const response = await bus
-        .request(subjects.manager(other.id, 'missed'), body, managerTimeoutMs)
+        .request(subjects.manager(peer.id, 'missed'), body, managerTimeoutMs)
         .catch(() => {
-          silent.push(other);
+          silentPeers.push(peer);
         });
       if (isPastPage(response) && response.isWhole) return response;
       if (isPastPage(response)) pagesWithGaps.push(response);
       throw new Error('incomplete');
     };
-    return Promise.any(others.map(requestWholePage)).catch(() => {
-      if (silent.some(({ manager: place }) => place?.reachability === 'reachable'))
+    return Promise.any(peers.map(requestWholePage)).catch(() => {
+      const isReachableSilent = silentPeers.some(
+        (node) => node.manager?.reachability === 'reachable',
+      );
+      if (isReachableSilent)
         throw new Fault('Unavailable', 'a manager that may have older events has not responded');
       return pagesWithGaps.toSorted(byFirstEventTime)[0] ?? localPage;
     });
@@ -132,7 +143,7 @@ export class MissedEvents {
   /** Reads one page from memory, or from the archive if `from` is older. The archive is searched until an event matches or time is up. */
   async #read(from: RecordPlace, accepts: (event: PlacedEvent) => boolean): Promise<PastPage> {
     const { archive, clock } = this.#options;
-    const end = clock.now() + searchTimeoutMs;
+    const deadline = clock.now() + searchTimeoutMs;
     let place = from;
     let isWhole = true;
     for (;;) {
@@ -145,7 +156,7 @@ export class MissedEvents {
       isWhole &&= archived.isWhole;
       place = archived.next;
       const events = archived.items.filter(accepts);
-      if (events.length > 0 || clock.now() > end)
+      if (events.length > 0 || clock.now() > deadline)
         return toPastPage({ events, next: place, isMore: true }, isWhole);
     }
   }
@@ -157,10 +168,12 @@ export function isWantedBy(
   filter: EventFilter = {},
 ): (event: PlacedEvent) => boolean {
   const permitted = eventPatternsOf(client);
-  return ({ kind, stack = subjects.noStack, name, action, data }) =>
-    permitted.some(
+  return ({ kind, stack = subjects.noStack, name, action, data }) => {
+    const isPermitted = permitted.some(
       (one) => matches(one.kind, kind) && matches(one.stack, stack) && matches(one.name, name),
-    ) && matchesFilter(filter, { type: `natswarm.${kind}.${action}`, data });
+    );
+    return isPermitted && matchesFilter(filter, { type: `natswarm.${kind}.${action}`, data });
+  };
 }
 
 const matches = (pattern: string, token: string): boolean => pattern === '*' || pattern === token;

@@ -67,7 +67,14 @@ interface Sender {
   open: number;
 }
 
-/** Handles the requests of bus clients: checks the client's permissions, then calls the same function as the Docker API does. */
+/**
+ * Handles the requests of bus clients, which are external programs with their own certificate and permissions. The steps of a request:
+ * 1. The client is looked up, and the request's fields are validated.
+ * 2. If the request's idempotency key shows that it has already run, the earlier result is returned.
+ * 3. The client's permissions are checked.
+ * 4. The operation runs. Most operations call the same function as the Docker API does. Those that exist only on the bus, such as
+ *    renewing the client's certificate, are handled here.
+ */
 export class ClientRequests {
   readonly #options: ClientFrontOptions;
   readonly #missed: MissedEvents;
@@ -76,7 +83,7 @@ export class ClientRequests {
   readonly #descriptions: TokenBucket;
   readonly #senders = new Map<string, Sender>();
   readonly #logs: LogRequests;
-  #described: object | undefined;
+  #cachedDescription: object | undefined;
 
   constructor(
     options: ClientFrontOptions,
@@ -103,8 +110,8 @@ export class ClientRequests {
   }
 
   #sender(client: string): Sender {
-    const known = this.#senders.get(client);
-    if (known !== undefined) return known;
+    const existing = this.#senders.get(client);
+    if (existing !== undefined) return existing;
     const now = this.#options.clock.now();
     const sender = {
       stateWrites: new TokenBucket(stateWrites, now),
@@ -124,12 +131,12 @@ export class ClientRequests {
     const sender = this.#sender(client);
     sender.open += 1;
     const { clock } = this.#options;
-    const since = clock.now();
+    const startedAt = clock.now();
     const definition = busOperations.get(operation);
-    const span =
-      definition && changesSwarm(definition)
-        ? this.#options.api.trace?.(`request ${operation}`, traceparent)
-        : undefined;
+    const isChange = definition !== undefined && changesSwarm(definition);
+    const span = isChange
+      ? this.#options.api.trace?.(`request ${operation}`, traceparent)
+      : undefined;
     this.#carryOut(client, operation, body ?? {}, sender.open, {
       traceparent: span?.traceparent,
       inbox,
@@ -137,13 +144,13 @@ export class ClientRequests {
       .then(
         (response) => {
           span?.end();
-          this.#discovery.count(operation, clock.now() - since);
+          this.#discovery.count(operation, clock.now() - startedAt);
           if (!('isSent' in response)) reply({ ok: true, ...response });
         },
         (fault: unknown) => {
           span?.end(fault);
           const error = wireFault(fault);
-          this.#discovery.count(operation, clock.now() - since, error.code);
+          this.#discovery.count(operation, clock.now() - startedAt, error.code);
           reply({ ok: false, error });
         },
       )
@@ -151,50 +158,6 @@ export class ClientRequests {
         this.#options.log('client_not_answered', { client, error }, 'warn'),
       )
       .finally(() => (sender.open -= 1));
-  }
-
-  /** Persists an actor's state. It is rate-limited, because it needs no permission and writes to the state log. */
-  async #saveActorState(
-    client: string,
-    sender: Sender,
-    { id: name, state, holder }: RequestOf<'actor.keep'>,
-  ): Promise<OperationResponse> {
-    const { manager, clock } = this.#options;
-    const text = state === undefined ? '' : JSON.stringify(state);
-    if (!sender.stateWrites.take(text.length, clock.now()))
-      throw new Fault(
-        'ResourceExhausted',
-        `actor state writes are limited to ${stateWrites.perS} bytes per second: try again`,
-      );
-    await manager.command('actor.keep', { client, name, state: text, ...(holder && { holder }) });
-    return { result: {}, index: manager.view().index };
-  }
-
-  /** Renews the certificate of the client itself, which its subject identifies; the request proves the key. */
-  async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<OperationResponse> {
-    const { manager, api, clock } = this.#options;
-    const view = manager.view();
-    const cluster = view.cluster();
-    // Without a certificate signing request, the client only wants the current root certificates and bus addresses.
-    if (request === undefined) {
-      const Servers = [...view.managers()].flatMap((node) => node.manager?.bus ?? []);
-      return { result: { Roots: cluster && trustedRootsPem(cluster), Servers }, index: view.index };
-    }
-    if (!this.#sender(client).renewals.take(1, clock.now()))
-      throw new Fault('ResourceExhausted', 'this client has just received several certificates');
-    const result = await this.#call(client, () => grantClient(api, client, request));
-    return { result, index: view.index };
-  }
-
-  /** Returns the API description. It is rate-limited, because it is large and needs no permission. */
-  #description(): object {
-    if (!this.#descriptions.take(1, this.#options.clock.now()))
-      throw new Fault(
-        'ResourceExhausted',
-        'too many clients request it now: try again in a second',
-      );
-    this.#described ??= describeApi();
-    return this.#described;
   }
 
   /**
@@ -227,7 +190,7 @@ export class ClientRequests {
       );
     const definition = definitionNamed(name);
     const { request, warnings } = readRequest(name, definition, 'bus', body);
-    const key = changesSwarm(definition) ? keyOf(id, name, body) : undefined;
+    const key = changesSwarm(definition) ? idempotencyKeyOf(id, name, body) : undefined;
     const alreadyApplied = key === undefined ? undefined : view.get('request', key);
     // A repeated request skips the permission check, because its first run may have removed the object.
     if (alreadyApplied !== undefined)
@@ -245,18 +208,17 @@ export class ClientRequests {
       ...(traceparent !== undefined && { traceparent }),
     };
     const operation = name as BusOperation;
-    // Long polls must not use up the client's limit of open requests.
-    const mustNotWait = operation === 'service.wait' && open > limits.clientRequestsMax * 0.75;
     // With the inbox, another manager may respond to the client directly. It is withheld if warnings must be added to the response here.
-    const connectionResponse = this.#runConnectionOperation(
+    const busOnlyResponse = this.#runBusOnlyOperation(
       client,
       id,
       operation,
       authorized,
       warnings.length === 0 ? inbox : undefined,
     );
-    const toRun = mustNotWait ? { ...authorized, waitMs: 0 } : authorized;
-    const response = await (connectionResponse ?? this.#run(client, operation, toRun, caller));
+    const toRun = withoutWaitIfBusy(operation, authorized, open);
+    const response = await (busOnlyResponse ??
+      this.#runSharedOperation(client, operation, toRun, caller));
     if (warnings.length === 0) return { index: view.index, ...response };
     return {
       index: view.index,
@@ -267,10 +229,10 @@ export class ClientRequests {
   }
 
   /**
-   * Handles the operations that need the state of this client's connection. Returns undefined for all others.
+   * Handles the operations that exist only on the bus. Returns undefined for all others.
    * @param certified the name in its certificate: the client's ID, or that of a task
    */
-  #runConnectionOperation(
+  #runBusOnlyOperation(
     client: Client,
     certified: string,
     name: BusOperation,
@@ -291,7 +253,7 @@ export class ClientRequests {
       });
     if (name === 'actor.keep') return this.#saveActorState(client.id, sender, { ...request, id });
     if (name === 'actor.kept') return this.#loadActorState(client.id, id);
-    if (name === 'api.describe') return { result: this.#description() };
+    if (name === 'api.describe') return { result: this.#describeApi() };
     if (!Object.hasOwn(consumerOperations, name)) return undefined;
     if (!sender.leases.take(1, this.#options.clock.now()))
       throw new Fault(
@@ -305,6 +267,50 @@ export class ClientRequests {
       .then((result) => ({ result }));
   }
 
+  /** Persists an actor's state. It is rate-limited, because it needs no permission and writes to the state log. */
+  async #saveActorState(
+    client: string,
+    sender: Sender,
+    { id: name, state, holder }: RequestOf<'actor.keep'>,
+  ): Promise<OperationResponse> {
+    const { manager, clock } = this.#options;
+    const text = state === undefined ? '' : JSON.stringify(state);
+    if (!sender.stateWrites.take(text.length, clock.now()))
+      throw new Fault(
+        'ResourceExhausted',
+        `actor state writes are limited to ${stateWrites.perS} bytes per second: try again`,
+      );
+    await manager.command('actor.keep', { client, name, state: text, ...(holder && { holder }) });
+    return { result: {}, index: manager.view().index };
+  }
+
+  /** Renews the certificate of the client itself, which its subject identifies; the request proves the key. */
+  async #renew(client: string, { request }: RequestOf<'client.renew'>): Promise<OperationResponse> {
+    const { manager, api, clock } = this.#options;
+    const view = manager.view();
+    const cluster = view.cluster();
+    // Without a certificate signing request, the client only wants the current root certificates and bus addresses.
+    if (request === undefined) {
+      const Servers = [...view.managers()].flatMap((node) => node.manager?.bus ?? []);
+      return { result: { Roots: cluster && trustedRootsPem(cluster), Servers }, index: view.index };
+    }
+    if (!this.#sender(client).renewals.take(1, clock.now()))
+      throw new Fault('ResourceExhausted', 'this client has just received several certificates');
+    const result = await this.#withClientFaults(client, () => grantClient(api, client, request));
+    return { result, index: view.index };
+  }
+
+  /** Returns the API description. It is rate-limited, because it is large and needs no permission. */
+  #describeApi(): object {
+    if (!this.#descriptions.take(1, this.#options.clock.now()))
+      throw new Fault(
+        'ResourceExhausted',
+        'too many clients request it now: try again in a second',
+      );
+    this.#cachedDescription ??= describeApi();
+    return this.#cachedDescription;
+  }
+
   async #loadActorState(client: string, name: string): Promise<OperationResponse> {
     const { state } =
       (await this.#options.manager.read()).get('actor', persistedActorId(client, name)) ?? {};
@@ -312,7 +318,7 @@ export class ClientRequests {
   }
 
   /** Runs an operation that the bus shares with the HTTP API. A list is returned as one page; a change is also logged. */
-  async #run(
+  async #runSharedOperation(
     { spec: { Name } }: Client,
     name: BusOperation,
     request: Given,
@@ -326,9 +332,9 @@ export class ClientRequests {
       await api.turns.next();
       const list = () =>
         runList(api, name, { filters: filtersOf(name, request), limit, after, withStatus: true });
-      return pageOf(await this.#call(Name, list), request);
+      return pageOf(await this.#withClientFaults(Name, list), request);
     }
-    const result = await this.#call(Name, () =>
+    const result = await this.#withClientFaults(Name, () =>
       runOperation(api, name, request, caller, 'bus').catch(
         async (error: unknown) => (await replyIfAlreadyApplied(api.swarm, caller, error)).body,
       ),
@@ -338,8 +344,8 @@ export class ClientRequests {
     return { result };
   }
 
-  /** Calls a function of a route. Rejects with a `Fault`. */
-  async #call<T>(client: string, run: () => Promise<T>): Promise<T> {
+  /** Runs a function that is shared with the HTTP API. Its errors are converted to `Fault`s, and server errors are also logged. */
+  async #withClientFaults<T>(client: string, run: () => Promise<T>): Promise<T> {
     try {
       return await run();
     } catch (error) {
@@ -348,6 +354,13 @@ export class ClientRequests {
       throw clientFault(error);
     }
   }
+}
+
+/** Makes `service.wait` respond at once if the client is close to its limit of open requests, so that long polls cannot use it up. */
+function withoutWaitIfBusy(operation: BusOperation, request: Given, openRequests: number): Given {
+  if (operation !== 'service.wait') return request;
+  const isCloseToLimit = openRequests > limits.clientRequestsMax * 0.75;
+  return isCloseToLimit ? { ...request, waitMs: 0 } : request;
 }
 
 function filtersOf(name: string, { filters = {} }: ListFields): Filters {
@@ -384,11 +397,11 @@ function pageOf(items: Iterable<unknown>, { limit = 0, fields }: ListFields): Op
 }
 
 /** Returns an idempotency key that covers the whole request, so that two different requests with the same key both run. */
-function keyOf(client: string, name: string, request: Given): string | undefined {
-  const { idempotencyKey: key = '', ...rest } = request;
+function idempotencyKeyOf(client: string, name: string, request: Given): string | undefined {
+  const { idempotencyKey: key = '', ...fields } = request;
   if (key === '') return undefined;
   return createHash('sha256')
-    .update(JSON.stringify([client, name, key, rest]))
+    .update(JSON.stringify([client, name, key, fields]))
     .digest('base64url');
 }
 

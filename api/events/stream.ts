@@ -28,26 +28,34 @@ export interface EventStreamOptions extends Pick<Deps, 'engine' | 'recorder' | '
 
 const reconnect = { firstMs: 100, maxMs: 5_000 } as const;
 
-/** Docker's event stream: the engine's own events (scope `local`), if it runs, merged with the swarm's. */
+/**
+ * One client's `docker events` stream, which merges the engine's own events (scope `local`) with the swarm's. It has two phases:
+ * 1. If the client gave `since` or `until`, the past events of both sources are sent in the order of time. New swarm events are queued.
+ * 2. Live events are sent as they arrive, until the time `until` or until the client disconnects.
+ *
+ * If the engine is unreachable, the swarm's events are still sent.
+ */
 export class EventStream {
   readonly #options: EventStreamOptions;
   /** The engine's events were sent up to this time, nanoseconds. */
-  #sent: bigint;
+  #engineSentUpTo: bigint;
   /** Swarm events that arrived while past ones were being sent, then those that wait for a slow client. */
   #queue: SwarmEvent[] = [];
+  /** Whether the second phase has begun. */
   #isLive = false;
+  /** Whether `#drain` is running. */
   #isDraining = false;
 
   constructor(options: EventStreamOptions) {
     this.#options = options;
-    this.#sent = BigInt(options.wallNow()) * 1_000_000n;
+    this.#engineSentUpTo = BigInt(options.wallNow()) * 1_000_000n;
   }
 
   /** Sends past and then live events. Resolves at the end of the requested time range, or on abort. Never rejects. */
   async run(): Promise<void> {
     const { recorder, filters, signal, since, until } = this.#options;
-    const now = this.#sent;
-    const past = since !== undefined || until !== undefined ? this.#past(since ?? 0n, now) : [];
+    const now = this.#engineSentUpTo;
+    const past = this.#wantsPast ? this.#pastSwarmEvents(since ?? 0n, now) : [];
     const unlisten = recorder.listen((event) => {
       if (includesEvent(filters, event)) this.#push(event);
     });
@@ -55,30 +63,31 @@ export class EventStream {
       await this.#sendPast(past, since ?? 0n, now);
       if (until !== undefined && until < now) return;
       this.#isLive = true;
-      this.#send();
-      await this.#live(
-        until === undefined ? undefined : Number((until - now) / 1_000_000n),
-        signal,
-      );
+      this.#startDraining();
+      const remainingMs = until === undefined ? undefined : Number((until - now) / 1_000_000n);
+      await this.#live(remainingMs, signal);
       if (this.#queue.length > 0) await this.#flush();
     } finally {
       unlisten();
     }
   }
 
-  #past(since: bigint, now: bigint): readonly SwarmEvent[] {
+  get #wantsPast(): boolean {
+    return this.#options.since !== undefined || this.#options.until !== undefined;
+  }
+
+  #pastSwarmEvents(since: bigint, now: bigint): readonly SwarmEvent[] {
     const { recorder, filters, until } = this.#options;
     return recorder.between(since, until ?? now).filter((event) => includesEvent(filters, event));
   }
 
   async #sendPast(past: readonly SwarmEvent[], since: bigint, now: bigint): Promise<void> {
     const { until, filters, sink } = this.#options;
-    const wantsPast = this.#options.since !== undefined || until !== undefined;
     const end = until !== undefined && until < now ? until : now;
-    const local =
-      wantsPast && isInScope(filters, 'local') ? await this.#enginePast(since, end) : [];
-    const lines = past.map((event) => ({ at: eventNanos(event), line: eventJson(event) }));
-    const merged = [...local, ...lines].sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
+    const includesEngine = this.#wantsPast && isInScope(filters, 'local');
+    const engineLines = includesEngine ? await this.#enginePast(since, end) : [];
+    const swarmLines = past.map((event) => ({ at: eventNanos(event), line: eventJson(event) }));
+    const merged = [...engineLines, ...swarmLines].sort(byTime);
     for (const { line } of merged) await sink.write(line);
   }
 
@@ -87,7 +96,7 @@ export class EventStream {
     try {
       const response = await engine.fetch({
         method: 'GET',
-        path: this.#path(since, until),
+        path: this.#enginePath(since, until),
         signal,
       });
       const text = (await engine.read(response)).toString();
@@ -98,7 +107,7 @@ export class EventStream {
     }
   }
 
-  #path(since: bigint, until?: bigint): string {
+  #enginePath(since: bigint, until?: bigint): string {
     const query = new URLSearchParams({ since: stamp(since) });
     if (until !== undefined) query.set('until', stamp(until));
     if (this.#options.filtersText !== '') query.set('filters', this.#options.filtersText);
@@ -119,7 +128,7 @@ export class EventStream {
     const { engine } = this.#options;
     for (let failures = 1; !signal.aborted; failures++) {
       try {
-        const path = this.#path(this.#sent + 1n);
+        const path = this.#enginePath(this.#engineSentUpTo + 1n);
         const response = await engine.fetch({ method: 'GET', path, signal });
         if (response.statusCode === 200) failures = 1;
         await this.#relay(response);
@@ -135,16 +144,16 @@ export class EventStream {
       response.resume();
       return;
     }
-    let rest = '';
+    let partialLine = '';
     response.setEncoding('utf8');
     for await (const chunk of response as AsyncIterable<string>) {
-      const text = rest + chunk;
+      const text = partialLine + chunk;
       const end = text.lastIndexOf('\n') + 1;
-      rest = text.slice(end);
-      if (rest.length > limits.engineResponseBytesMax) return;
+      partialLine = text.slice(end);
+      if (partialLine.length > limits.engineResponseBytesMax) return;
       const lines = await eventsWithClusterIds(this.#options.engine, text.slice(0, end));
       for (const { at, line } of linesOf(lines)) {
-        if (at > this.#sent) this.#sent = at;
+        if (at > this.#engineSentUpTo) this.#engineSentUpTo = at;
         await this.#options.sink.write(line);
       }
     }
@@ -152,10 +161,10 @@ export class EventStream {
 
   #push(event: SwarmEvent): void {
     if (this.#queue.push(event) > limits.eventsQueuedMax) this.#options.cutOff();
-    else if (this.#isLive) this.#send();
+    else if (this.#isLive) this.#startDraining();
   }
 
-  #send(): void {
+  #startDraining(): void {
     // If sending fails, disconnect the client, so that it reconnects instead of silently missing events.
     this.#drain().catch(this.#options.cutOff);
   }
@@ -178,6 +187,11 @@ interface Line {
   readonly at: bigint;
   /** The JSON line, including its line break. */
   readonly line: string;
+}
+
+function byTime(a: Line, b: Line): number {
+  if (a.at < b.at) return -1;
+  return a.at > b.at ? 1 : 0;
 }
 
 function linesOf(text: string): readonly Line[] {

@@ -40,9 +40,12 @@ export class OpenLog {
     scope.addEventListener('abort', close);
     try {
       while (!scope.aborted) {
-        const last = this.#unread.findIndex((line) => !add(line));
-        this.#unread = last < 0 ? [] : this.#unread.slice(last + 1);
-        if (last >= 0) return;
+        const stoppedAt = this.#unread.findIndex((line) => !add(line));
+        if (stoppedAt >= 0) {
+          this.#unread = this.#unread.slice(stoppedAt + 1);
+          return;
+        }
+        this.#unread = [];
         const batch = await this.#batches.next();
         if (batch.done) return;
         this.#unread = batch.value;
