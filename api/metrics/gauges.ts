@@ -22,13 +22,26 @@ interface GaugeRow {
   readonly of: (input: GaugeInput) => Series;
 }
 
-const one = (value: number | boolean | undefined): Series =>
+/** Returns one value without labels, or nothing if the value is unknown. */
+const single = (value: number | boolean | undefined): Series =>
   value === undefined ? [] : [[Number(value)]];
-const seconds = (ms: number | undefined): Series => one(ms === undefined ? ms : ms / 1_000);
-const by = (label: string, counts: Counts | undefined): Series =>
+const seconds = (ms: number | undefined): Series => single(ms === undefined ? ms : ms / 1_000);
+const byLabel = (label: string, counts: Counts | undefined): Series =>
   Object.entries(counts ?? {}).map(([word, count]) => [count, { [label]: word }]);
 const byService = ({ services = [] }: NodeMetrics, of: (sum: ServiceSum) => number): Series =>
   services.map((sum) => [of(sum), { service: sum.name, stack: sum.stack }]);
+
+/** Returns the sizes of a volume's copies. Copies on one node in the same state, such as replaced data, have equal labels and are summed. */
+function volumeSizes({ ID, Copies }: ReturnType<typeof countState>['volumes'][number]): Series {
+  const groups = Map.groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`);
+  return [...groups.values()].flatMap((copies): Series => {
+    const sizes = copies.flatMap(({ Size }) => Size ?? []);
+    if (sizes.length === 0) return [];
+    const { Hostname: node = '', State: state = '', Users = [] } = copies[0] ?? {};
+    const labels = { volume: ID, node, state, services: Users.join() };
+    return [[sizes.reduce((a, b) => a + b), labels]];
+  });
+}
 
 /** One row for each gauge. Names with `swarm_` are dockerd's, so that existing dashboards and rules work. */
 export const gauges: Readonly<Record<string, GaugeRow>> = {
@@ -43,11 +56,11 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   swarm_node_manager: {
     help: 'Whether this node is a manager',
-    of: ({ local }) => one(local.manager),
+    of: ({ local }) => single(local.manager),
   },
   natswarm_node_active: {
     help: 'Whether this node is an active swarm member',
-    of: ({ local }) => one(local.state === 'active'),
+    of: ({ local }) => single(local.state === 'active'),
   },
   natswarm_certificate_end_seconds: {
     help: "Expiry of this node's certificate, as Unix time; it is renewed automatically",
@@ -63,11 +76,11 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   natswarm_disk_free_bytes: {
     help: 'Free space on the disk with the state directory',
-    of: ({ nodeMetrics }) => one(nodeMetrics.disk?.free),
+    of: ({ nodeMetrics }) => single(nodeMetrics.disk?.free),
   },
   natswarm_disk_size_bytes: {
     help: 'Size of the disk with the state directory',
-    of: ({ nodeMetrics }) => one(nodeMetrics.disk?.size),
+    of: ({ nodeMetrics }) => single(nodeMetrics.disk?.size),
   },
   natswarm_service_cpu_cores: {
     help: "CPU cores that a service's tasks use on this node",
@@ -83,74 +96,63 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   swarm_manager_leader: {
     help: 'Whether this manager is the leader',
-    of: ({ manager }) => one(manager?.isLeader),
+    of: ({ manager }) => single(manager?.isLeader),
   },
   natswarm_leader_known: {
     help: 'Whether this manager has a leader; commands are rejected without one',
-    of: ({ manager }) => one(manager?.hasLeader),
+    of: ({ manager }) => single(manager?.hasLeader),
   },
   natswarm_leader_changes: {
     help: 'Number of leader changes since the swarm was created',
-    of: ({ nodeMetrics, manager }) => one(manager && nodeMetrics.leaderChanges),
+    of: ({ nodeMetrics, manager }) => single(manager && nodeMetrics.leaderChanges),
   },
   natswarm_bus_connections: {
     help: "Connections to this manager's bus: nodes, managers and clients",
-    of: ({ nodeMetrics, manager }) => one(manager && nodeMetrics.busConnections),
+    of: ({ nodeMetrics, manager }) => single(manager && nodeMetrics.busConnections),
   },
   natswarm_queue_length: {
     help: 'Queue length: commands and plans on the leader, and unacknowledged task status updates',
-    of: ({ nodeMetrics }) => by('queue', nodeMetrics.queues),
+    of: ({ nodeMetrics }) => byLabel('queue', nodeMetrics.queues),
   },
   natswarm_state_index: {
     help: 'Index of the latest state log record on this manager',
-    of: ({ state }) => one(state?.index),
+    of: ({ state }) => single(state?.index),
   },
   swarm_manager_nodes: {
     help: 'Nodes by state',
-    of: ({ state }) => by('state', state?.nodes),
+    of: ({ state }) => byLabel('state', state?.nodes),
   },
   natswarm_managers: {
     help: 'Managers by reachability',
-    of: ({ state }) => by('reachability', state?.managers),
+    of: ({ state }) => byLabel('reachability', state?.managers),
   },
   swarm_manager_tasks_total: {
     help: 'Tasks by state',
-    of: ({ state }) => by('state', state?.tasks),
+    of: ({ state }) => byLabel('state', state?.tasks),
   },
   swarm_manager_services_total: {
     help: 'Services',
-    of: ({ state }) => one(state?.services),
+    of: ({ state }) => single(state?.services),
   },
   natswarm_services_short: {
     help: 'Services with fewer running tasks than desired',
-    of: ({ state }) => one(state?.shortServices),
+    of: ({ state }) => single(state?.shortServices),
   },
   natswarm_tasks_missing: {
     help: 'Desired tasks that are not running',
-    of: ({ state }) => one(state?.missingTasks),
+    of: ({ state }) => single(state?.missingTasks),
   },
   natswarm_service_updates: {
     help: 'Services with an unfinished update, by update state',
-    of: ({ state }) => by('state', state?.updates),
+    of: ({ state }) => byLabel('state', state?.updates),
   },
   natswarm_troubles: {
     help: 'Services and nodes with problems, including this manager, by kind',
-    of: ({ state }) => by('kind', state?.problems),
+    of: ({ state }) => byLabel('kind', state?.problems),
   },
   natswarm_volume_bytes: {
     help: 'Size of each copy of a local volume; the active copy has the state live',
-    of: ({ state }) =>
-      (state?.volumes ?? []).flatMap(({ ID, Copies }) =>
-        // A node may have several copies in the same state, such as replaced data. Their labels are equal, so their sizes are summed.
-        [...Map.groupBy(Copies, ({ Hostname, State }) => `${Hostname} ${State}`).values()].flatMap(
-          (same): Series => {
-            const sizes = same.flatMap(({ Size }) => Size ?? []);
-            const { Hostname: node = '', State: own = '', Users = [] } = same[0] ?? {};
-            const labels = { volume: ID, node, state: own, services: Users.join() };
-            return sizes.length === 0 ? [] : [[sizes.reduce((a, b) => a + b), labels]];
-          },
-        ),
-      ),
+    of: ({ state }) => (state?.volumes ?? []).flatMap(volumeSizes),
   },
   natswarm_volume_last_backup_seconds: {
     help: 'When the last backup of a volume completed, as Unix time; 0 for never',
@@ -171,14 +173,14 @@ export const gauges: Readonly<Record<string, GaugeRow>> = {
   },
   swarm_manager_networks_total: {
     help: 'Networks',
-    of: ({ state }) => one(state?.networks),
+    of: ({ state }) => single(state?.networks),
   },
   swarm_manager_secrets_total: {
     help: 'Secrets',
-    of: ({ state }) => one(state?.secrets),
+    of: ({ state }) => single(state?.secrets),
   },
   swarm_manager_configs_total: {
     help: 'Configs',
-    of: ({ state }) => one(state?.configs),
+    of: ({ state }) => single(state?.configs),
   },
 };

@@ -32,27 +32,10 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
   const lastBackupAt = lastBackupOf(home);
   // `homesOf` and `isHome` select the copies that tasks are tied to, as opposed to leftover or incoming ones.
   const outdated = homesOf(home).filter(isOutdatedCopy);
-  // A copy with a `volume` field is a spare: a second Docker volume with incoming or replaced data. A spare with `proof: 'none'` is hidden.
-  // It holds nothing of value and is about to be deleted, without waiting for another copy to be confirmed.
-  const shown = copies.filter(({ volume, proof }) => !volume || proof !== 'none');
   return compact({
     ID: id,
     Path: pathOfDirectory(id),
-    Copies: shown.map((copy) =>
-      compact({
-        NodeID: copy.nodeId,
-        Hostname: hostOfCopy(view, copy),
-        Volume: copy.volume,
-        Available: isNodeUp(view, copy.nodeId),
-        State:
-          copy.isPruned && !awaitsSource(view, home, copy) ? ('deleting' as const) : copy.state,
-        Lost: isHome(copy) ? copy.isLost : undefined,
-        RealPath: copy.realPath,
-        Size: copy.bytes,
-        ...usersOf(view, id, copy),
-        Error: copy.error,
-      }),
-    ),
+    Copies: copies.filter(isShownCopy).map((copy) => copyView(view, home, copy)),
     Orphaned: isOrphanedVolume(view, home),
     BackupJob: backupJobOf(view, id)?.spec.Name,
     LastBackupAt: lastBackupAt === undefined ? undefined : goTime(lastBackupAt),
@@ -60,17 +43,7 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
     Verification:
       request && compact({ ID: request.id, Node: verifier && hostOfNode(view, verifier) }),
     LastVerification: last && { ID: last.id, ...testOf(last) },
-    Transfer:
-      transfer &&
-      compact({
-        ID: transfer.id,
-        Kind: transfer.source.kind,
-        Step: transfer.step === 'activate' ? ('finish' as const) : transfer.step,
-        To: hostOfNode(view, transfer.to),
-        CopiedBytes: transfer.copiedBytes ?? 0,
-        TotalBytes: transfer.facts?.bytes,
-        Waiting: transfer.step === 'stop' ? transfer.waiting?.reason : undefined,
-      }),
+    Transfer: transfer && transferView(view, transfer),
     LastTransfer:
       lastTransfer &&
       compact({ ID: lastTransfer.id, Error: lastTransfer.error, Warning: lastTransfer.warning }),
@@ -78,6 +51,45 @@ export function localVolumeView(view: View, home: VolumeHome): LocalVolume {
       ...outdated.map((copy) => outdatedProblem(view, id, copy)),
       ...volumeWarnings(view, home),
     ],
+  });
+}
+
+/**
+ * Reports whether a copy is listed. A copy with a `volume` field is a spare: a second Docker volume with incoming or replaced data. A spare
+ * with `proof: 'none'` holds nothing of value and is about to be deleted, so it is hidden.
+ */
+function isShownCopy({ volume, proof }: VolumeCopy): boolean {
+  return !volume || proof !== 'none';
+}
+
+function copyView(view: View, home: VolumeHome, copy: VolumeCopy): LocalVolumeCopy {
+  const isBeingDeleted = copy.isPruned && !awaitsSource(view, home, copy);
+  return compact({
+    NodeID: copy.nodeId,
+    Hostname: hostOfCopy(view, copy),
+    Volume: copy.volume,
+    Available: isNodeUp(view, copy.nodeId),
+    State: isBeingDeleted ? ('deleting' as const) : copy.state,
+    Lost: isHome(copy) ? copy.isLost : undefined,
+    RealPath: copy.realPath,
+    Size: copy.bytes,
+    ...usersOf(view, home.id, copy),
+    Error: copy.error,
+  });
+}
+
+function transferView(
+  view: View,
+  transfer: NonNullable<VolumeHome['transfer']>,
+): NonNullable<LocalVolume['Transfer']> {
+  return compact({
+    ID: transfer.id,
+    Kind: transfer.source.kind,
+    Step: transfer.step === 'activate' ? ('finish' as const) : transfer.step,
+    To: hostOfNode(view, transfer.to),
+    CopiedBytes: transfer.copiedBytes ?? 0,
+    TotalBytes: transfer.facts?.bytes,
+    Waiting: transfer.step === 'stop' ? transfer.waiting?.reason : undefined,
   });
 }
 

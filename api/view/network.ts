@@ -17,12 +17,15 @@ import {
   textOf,
 } from './readable.ts';
 
+// Converts swarm networks to the two forms of Docker's API: the Network object, and the form inside a task's attachments.
+// A stored network has its allocated subnets in `overlay`, or in `plugin` if a plugin provides it.
+
 /** Finds the networks that other objects are on. */
 export type Networks = Pick<View, 'get'>;
 export const noNetworks: Networks = { get: () => undefined };
 
 /** A network without any attributes; the fields are in Docker's order, which people are used to. */
-const bare = {
+const emptyNetwork = {
   Name: '',
   Id: '',
   Created: '',
@@ -49,14 +52,21 @@ export function predefinedNetworkView(name: string, createdAt: number) {
   const driver = predefinedNetworks.get(name);
   if (driver === undefined) return undefined;
   const Labels = { 'com.docker.swarm.predefined': 'true' };
-  return { ...bare, Name: name, Id: name, Created: goTime(createdAt), Driver: driver, Labels };
+  return {
+    ...emptyNetwork,
+    Name: name,
+    Id: name,
+    Created: goTime(createdAt),
+    Driver: driver,
+    Labels,
+  };
 }
 
 /** Returns a swarm network as Docker's Network object (swarm-compat §2.5). */
 export function networkView({ id, meta, spec, overlay, plugin }: Network) {
   const { Name, Labels, Driver, Internal, Attachable, Ingress, ...more } = readNetworkSpec(spec);
   return {
-    ...bare,
+    ...emptyNetwork,
     Name,
     Id: textOf(id),
     Created: goTime(fieldsOrNone(meta)['createdAt']),
@@ -67,23 +77,25 @@ export function networkView({ id, meta, spec, overlay, plugin }: Network) {
     ConfigFrom: { Network: more.ConfigFrom ?? '' },
     Labels: nullIfEmpty(Labels),
     ...(overlay !== undefined && {
-      EnableIPv6: readOverlay(overlay).ipv6 !== undefined,
-      IPAM: {
-        Driver: more.IPAM.Driver,
-        Options: ipamOptions(more.IPAM.Options),
-        Config: rangeViews(overlay, 'IPRange'),
-      },
+      ...addressFields(overlay, more.IPAM),
       Options: driverOptions(more.Options, overlay),
     }),
     ...(plugin !== undefined && {
-      EnableIPv6: readOverlay(asOverlay(plugin)).ipv6 !== undefined,
-      IPAM: {
-        Driver: more.IPAM.Driver,
-        Options: ipamOptions(more.IPAM.Options),
-        Config: rangeViews(asOverlay(plugin), 'IPRange'),
-      },
+      ...addressFields(asOverlay(plugin), more.IPAM),
       Options: readPluginNetwork(plugin).options ?? null,
     }),
+  };
+}
+
+/** Returns the fields that describe a network's allocated subnets. `ipam` holds the address management settings of its spec. */
+function addressFields(subnets: unknown, ipam: ReturnType<typeof readNetworkSpec>['IPAM']) {
+  return {
+    EnableIPv6: readOverlay(subnets).ipv6 !== undefined,
+    IPAM: {
+      Driver: ipam.Driver,
+      Options: ipamOptions(ipam.Options),
+      Config: rangeViews(subnets, 'IPRange'),
+    },
   };
 }
 
@@ -93,7 +105,7 @@ function asOverlay(plugin: unknown): object {
   return { ...first, more };
 }
 /** Returns a network's allocated subnets, whether the overlay driver or a plugin provides it. */
-const allocated = ({ overlay, plugin }: Network): unknown =>
+const allocatedSubnets = ({ overlay, plugin }: Network): unknown =>
   plugin === undefined ? overlay : asOverlay(plugin);
 
 /** Returns the IPAM options with the one that Swarm adds, or null if there are none. */
@@ -134,7 +146,7 @@ function attachedNetworkView(network: Network) {
         ...omitEmptyField('Name', Driver),
         ...omitEmptyField('Options', Options),
       },
-      ...(readOverlay(allocated(network)).ipv6 !== undefined && { IPv6Enabled: true }),
+      ...(readOverlay(allocatedSubnets(network)).ipv6 !== undefined && { IPv6Enabled: true }),
       ...(Internal && { Internal }),
       ...(Attachable && { Attachable }),
       ...(Ingress && { Ingress }),
@@ -148,7 +160,7 @@ function attachedNetworkView(network: Network) {
           ? driverOptions(Options, network.overlay)
           : (readPluginNetwork(network.plugin).options ?? {}),
     },
-    IPAMOptions: { ...ipam, Configs: rangeViews(allocated(network), 'Range') },
+    IPAMOptions: { ...ipam, Configs: rangeViews(allocatedSubnets(network), 'Range') },
   };
 }
 
@@ -157,16 +169,19 @@ function attachedNetworkView(network: Network) {
  * would refuse the whole response.
  */
 export function attachmentsOf(stored: unknown, networks: Networks) {
-  const places = readAddresses(stored).flatMap(({ networkId, address }) => {
+  const attachments = readAddresses(stored).flatMap(({ networkId, address }) => {
     const network = networks.get('network', networkId);
-    const bits = prefixLength.exec(subnetOf(address, network && allocated(network)).subnet)?.[1];
-    return network === undefined || bits === undefined || !isIPv4(address)
-      ? []
-      : { network, address: `${address}/${bits}` };
+    if (network === undefined || !isIPv4(address)) return [];
+    const { subnet } = subnetOf(address, allocatedSubnets(network));
+    const bits = prefixLength.exec(subnet)?.[1];
+    return bits === undefined ? [] : { network, address: `${address}/${bits}` };
   });
   const isIngress = ({ network }: { readonly network: Network }): boolean =>
     readNetworkSpec(network.spec).Ingress;
-  return [...places.filter(isIngress), ...places.filter((place) => !isIngress(place))];
+  return [
+    ...attachments.filter(isIngress),
+    ...attachments.filter((attachment) => !isIngress(attachment)),
+  ];
 }
 
 /** Returns the network's subnet that contains the address, or else its first one. */
@@ -184,7 +199,7 @@ const prefixLength = /\/([12]?\d|3[0-2])$/;
 /** Returns the IPv6 address, if any, that belongs to an IPv4 address in CIDR form. Swarm itself shows only IPv4 addresses. */
 function ipv6View(network: Network, addressWithLength: string): readonly string[] {
   const address = addressWithLength.replace(/\/.*/, '');
-  const subnet = subnetOf(address, allocated(network)) as OverlayConfig;
+  const subnet = subnetOf(address, allocatedSubnets(network)) as OverlayConfig;
   const ipv6 = ipv6Of(subnet, address);
   return ipv6 === undefined ? [] : [`${ipv6}/${subnet.ipv6?.subnet.replace(/^.*\//m, '')}`];
 }

@@ -43,37 +43,51 @@ export function releaseView(release: Release) {
 
 /** Lists the differences between two versions of a stack: added (`+`), changed (`~`) and removed (`-`) objects. */
 export function changesBetween(from: StackContent, to: StackContent): Changes {
-  const sameNamedService = (content: StackContent, { spec }: Service): Service | undefined =>
-    content.services.find((one) => one.spec.Name === spec.Name);
+  return [
+    ...addedNetworks(from, to),
+    ...addedOrChangedServices(from, to),
+    ...removedServices(from, to),
+    ...rotatedFiles(from, to),
+  ];
+}
+
+const sameNamedService = (content: StackContent, { spec }: Service): Service | undefined =>
+  content.services.find((one) => one.spec.Name === spec.Name);
+
+function addedNetworks(from: StackContent, to: StackContent): Changes {
+  const added = to.networks.filter(({ id }) => !from.networks.some((one) => one.id === id));
+  return added.map(({ spec }) => ({ Mark: '+', Text: `network ${spec.Name}`, Details: [] }));
+}
+
+function addedOrChangedServices(from: StackContent, to: StackContent): Changes {
   const networkNames = new Map(
     [...from.networks, ...to.networks].map(({ id, spec }) => [id, spec.Name]),
   );
-  const services = to.services.flatMap((one): Changes => {
-    const [before, Text] = [sameNamedService(from, one), `service ${one.spec.Name}`];
-    if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(one)}`, Details: [] }];
-    const Details = changedFields(comparable(before.spec), comparable(one.spec), {
+  return to.services.flatMap((service): Changes => {
+    const before = sameNamedService(from, service);
+    const Text = `service ${service.spec.Name}`;
+    if (!before) return [{ Mark: '+', Text: `${Text}: ${imageOf(service)}`, Details: [] }];
+    const Details = changedFields(comparable(before.spec), comparable(service.spec), {
       valueLengthMax: 200,
       networkNames,
     });
     return Details.length > 0 ? [{ Mark: '~', Text, Details }] : [];
   });
-  const removed = from.services.filter((one) => !sameNamedService(to, one));
-  // `files` are the stack's secrets and configs. They are immutable, so the same name with another ID is a new version.
-  const rotatedFiles = to.files.filter(({ kind, name, id }) =>
+}
+
+function removedServices(from: StackContent, to: StackContent): Changes {
+  const removed = from.services.filter((service) => !sameNamedService(to, service));
+  return removed.map(({ spec }) => ({ Mark: '-', Text: `service ${spec.Name}`, Details: [] }));
+}
+
+/** Lists the secrets and configs (`files`) that have a new version. They are immutable, so a new version has the same name and another ID. */
+function rotatedFiles(from: StackContent, to: StackContent): Changes {
+  const rotated = to.files.filter(({ kind, name, id }) =>
     from.files.some((one) => one.kind === kind && one.name === name && one.id !== id),
   );
-  const addedNetworks = to.networks.filter(({ id }) => !from.networks.some((one) => one.id === id));
-  return [
-    ...addedNetworks.map(
-      ({ spec }) => ({ Mark: '+', Text: `network ${spec.Name}`, Details: [] }) as const,
-    ),
-    ...services,
-    ...removed.map(
-      ({ spec }) => ({ Mark: '-', Text: `service ${spec.Name}`, Details: [] }) as const,
-    ),
-    ...rotatedFiles.map(
-      ({ kind, name }) =>
-        ({ Mark: '~', Text: `${kind} ${name}: another version`, Details: [] }) as const,
-    ),
-  ];
+  return rotated.map(({ kind, name }) => ({
+    Mark: '~',
+    Text: `${kind} ${name}: another version`,
+    Details: [],
+  }));
 }

@@ -54,18 +54,17 @@ export function cellsOf(
   const runningStateOf = runningStateClassifier(service);
   const cells = new Map<SlotKey, readonly Cell[]>();
   for (const slot of slotsOf(service, tasks).values()) {
+    const slotCells: Cell[] = [];
     const shown = shownTask(slot, replicas);
     // A job shows only the tasks of its latest run.
     const isCurrent = shown !== undefined && (run === undefined || shown.run === run);
-    const shownState = isCurrent && stateOf(shown, slot, view.node(shown.nodeId), runningStateOf);
-    const slotCells: Cell[] = shownState
-      ? [{ slot: shown.slot, nodeId: shown.nodeId, ...shownState }]
-      : [];
+    if (isCurrent) {
+      const state = stateOf(shown, slot, view.node(shown.nodeId), runningStateOf);
+      if (state) slotCells.push({ slot: shown.slot, nodeId: shown.nodeId, ...state });
+    }
     for (const task of slot.tasks) {
-      const node = task === shown ? undefined : downNodeOfReplaced(task, view);
-      const since = node && (downSince(node) ?? task.status.at);
-      if (since !== undefined)
-        slotCells.push({ slot: task.slot, nodeId: task.nodeId, state: cellState.lost, since });
+      const lostCell = task === shown ? undefined : lostCellOf(task, view);
+      if (lostCell !== undefined) slotCells.push(lostCell);
     }
     cells.set(slot.key, slotCells);
   }
@@ -117,25 +116,23 @@ function stateOf(
     return { state: runningStateOf(task, node), since: runningAt ?? status.at };
   const predecessor = slot.tasks[slot.tasks.indexOf(task) - 1];
   // A task that waits out the restart delay shows the failure of its predecessor.
-  if (
-    desired === 'ready' &&
-    predecessor !== undefined &&
-    endedItself(predecessor) &&
-    hasFailed(predecessor)
-  )
+  const isDelayed = desired === 'ready' && predecessor !== undefined;
+  if (isDelayed && endedItself(predecessor) && hasFailed(predecessor))
     return { state: cellState.failed, since: predecessor.status.at };
   const hasNoNode = status.state === 'new' || status.state === 'pending';
   return { state: hasNoNode ? cellState.waits : cellState.starts, since: status.at };
 }
 
-/** Returns the task's node if that node is down, and the task is unfinished but meant to shut down, as it is after being replaced. */
-function downNodeOfReplaced(
-  { status, desired, nodeId }: Task,
+/** Returns the extra cell of a task that was replaced but could not be stopped, because its node is down. Other tasks have none. */
+function lostCellOf(
+  { slot, status, desired, nodeId }: Task,
   view: Pick<View, 'node'>,
-): Node | undefined {
+): Cell | undefined {
   if (desired !== 'shutdown' || isTerminal(status.state)) return undefined;
   const node = view.node(nodeId);
-  return node?.status.state === 'down' ? node : undefined;
+  if (node?.status.state !== 'down') return undefined;
+  const since = downSince(node) ?? status.at;
+  return since === undefined ? undefined : { slot, nodeId, state: cellState.lost, since };
 }
 
 /** Returns when the node was declared down, or undefined if it is not down or the time is unknown. */

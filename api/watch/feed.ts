@@ -26,6 +26,7 @@ export class WatchFeed {
   /** Readers that have received nothing yet, each with the position from which it wants to resume after a reconnect, if any. */
   readonly #newcomers = new Map<Reader, Place | undefined>();
   #isRunning = false;
+  /** Ends the current `#sleep` early. */
   #wake: () => void = () => undefined;
 
   constructor(ports: FeedPorts) {
@@ -53,7 +54,7 @@ export class WatchFeed {
   async #run(): Promise<void> {
     const { swarm, clock, closing } = this.#ports;
     const wake = (): void => this.#wake();
-    let end = (): void => undefined;
+    let closeSession = (): void => undefined;
     this.#isRunning = true;
     try {
       const session = new WatchSession(await swarm.read(), this.#ports);
@@ -61,24 +62,26 @@ export class WatchFeed {
         session.note(changes);
         if (session.hasNews && this.#hasReaders) wake();
       });
-      end = () => {
+      closeSession = () => {
         unwatch();
         session.close();
       };
       closing.addEventListener('abort', wake, { once: true });
       let lastSentAt = clock.now();
-      while ((this.#hasReaders || clock.now() - lastSentAt < lingerMs) && !closing.aborted) {
+      const isLingering = (): boolean => clock.now() - lastSentAt < lingerMs;
+      while ((this.#hasReaders || isLingering()) && !closing.aborted) {
         if (this.#hasReaders) {
           await this.#send(session);
           lastSentAt = clock.now();
         }
-        if (!(session.hasNews && this.#hasReaders)) await this.#sleep();
-        // new readers get their first line at once
+        const hasMoreToSend = session.hasNews && this.#hasReaders;
+        if (!hasMoreToSend) await this.#sleep();
+        // New readers get their first line without the pause between lines.
         const throttleMs = this.#newcomers.size > 0 ? 0 : lastSentAt + everyMs - clock.now();
         await pause(clock, Math.max(settleMs, throttleMs), closing);
       }
     } finally {
-      end();
+      closeSession();
       closing.removeEventListener('abort', wake);
       this.#isRunning = false;
       this.#endAll();

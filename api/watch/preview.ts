@@ -86,23 +86,27 @@ type ServiceReason = Reason & { readonly serviceId: string };
 
 const topicOf = ({ serviceId, kind }: ServiceReason): string => `${serviceId} ${kind}`;
 
-/** A simulation of the orchestrator, the scheduler and the nodes on a copy of the state. */
+/**
+ * A simulation of the orchestrator, the scheduler and the nodes on a copy of the state. It is used once: `apply` the command's changes,
+ * `run` the simulation, and then read its `outcome`.
+ */
 class Rehearsal {
   readonly state: Store;
-  readonly #before: View;
+  readonly #originalState: View;
   readonly #scheduler: Scheduler;
   /** IDs of the services that are planned. */
   readonly services: Set<string>;
   readonly #begunAt: number;
+  /** The simulated clock, ms. */
   #now: number;
-  #ids = 0;
-  #changes = 0;
+  #idCount = 0;
+  #changeCount = 0;
   /** Why work remains. */
   #reasons: readonly ServiceReason[] = [];
 
   constructor(view: View, now: number, realUse: RealUse, services: Iterable<string> = []) {
     this.services = new Set(services);
-    this.#before = view;
+    this.#originalState = view;
     this.#begunAt = now;
     this.#now = now;
     const objects = ofKinds<Objects>((kind) => [...view.list(kind)]);
@@ -110,11 +114,11 @@ class Rehearsal {
     this.#scheduler = new Scheduler(this.state, realUse);
   }
 
-  readonly newId = (): string => `planned${++this.#ids}`;
+  readonly newId = (): string => `planned${++this.#idCount}`;
 
   apply(changes: readonly Change[]): void {
     if (changes.length === 0) return;
-    this.#changes += changes.length;
+    this.#changeCount += changes.length;
     const applied = this.state.apply({ index: this.state.index + 1, at: this.#now, changes });
     this.#scheduler.observe(applied);
     for (const { kind, id } of applied)
@@ -140,9 +144,10 @@ class Rehearsal {
       const { index } = this.state;
       const at = this.#now;
       this.#reasons = this.#plan();
-      if (this.#changes > changesMax) break;
+      if (this.#changeCount > changesMax) break;
       this.#simulateNodes();
-      if (this.state.index === index && this.#now === at) break;
+      const hasSettled = this.state.index === index && this.#now === at;
+      if (hasSettled) break;
     }
   }
 
@@ -153,7 +158,7 @@ class Rehearsal {
   outcome(control?: Rehearsal): Outcome {
     const controlTopics = new Set(control && control.#reasons.map(topicOf));
     const reasons =
-      this.#changes > changesMax
+      this.#changeCount > changesMax
         ? ['there are more changes than this preview shows']
         : this.#reasons.filter((reason) => !controlTopics.has(topicOf(reason))).map(reasonText);
     return { ...this.#compare(control?.state), reasons };
@@ -169,8 +174,8 @@ class Rehearsal {
       if (service === undefined) continue;
       const { UpdateConfig, RollbackConfig } = service.spec;
       // If a slot's old and new task must not overlap, natswarm overrides start-first and ignores the parallelism. So stop-first is set.
-      const order = 'Parallelism' in pace &&
-        !mayOverlap(this.state, service) && { Order: 'stop-first' };
+      const needsStopFirst = 'Parallelism' in pace && !mayOverlap(this.state, service);
+      const order = needsStopFirst ? { Order: 'stop-first' } : {};
       const spec = {
         ...service.spec,
         UpdateConfig: { ...UpdateConfig, ...pace, ...order },
@@ -188,7 +193,7 @@ class Rehearsal {
    */
   #plan(): readonly ServiceReason[] {
     const reasons: ServiceReason[] = [];
-    let next = this.#now;
+    let nextTime = this.#now;
     for (const id of this.services) {
       const service = this.state.service(id);
       const isOfJob = service !== undefined && isJob(service);
@@ -196,10 +201,11 @@ class Rehearsal {
       const plan = planService(this.state, id, { now, newId: this.newId });
       this.apply(plan.changes);
       reasons.push(...(plan.reasons ?? []).map((reason) => ({ ...reason, serviceId: id })));
-      if (!isOfJob && plan.wakeAt !== undefined && plan.changes.length === 0)
-        next = Math.max(next, plan.wakeAt);
+      const { wakeAt } = plan;
+      const onlyWaits = wakeAt !== undefined && plan.changes.length === 0;
+      if (onlyWaits && !isOfJob) nextTime = Math.max(nextTime, wakeAt);
     }
-    this.#now = next;
+    this.#now = nextTime;
     return reasons;
   }
 
@@ -239,27 +245,29 @@ class Rehearsal {
    * - `removed`: the slot no longer has a task.
    * @param control the state that would result without the command; its changes are omitted
    */
-  #compare(control = this.#before): Omit<Outcome, 'reasons'> {
+  #compare(control = this.#originalState): Omit<Outcome, 'reasons'> {
     const created: PlannedTask[] = [];
     const removed: PlannedTask[] = [];
     const replaced: PlannedTask[] = [];
     const waiting: Outcome['waiting'][number][] = [];
     for (const id of this.services) {
-      const before = wantedIn(this.#before, id);
+      const before = wantedIn(this.#originalState, id);
       const after = wantedIn(this.state, id);
       const controlTasks = wantedIn(control, id);
       for (const [slot, task] of after) {
         const previous = before.get(slot);
-        if (stopsWaiting(previous, task, controlTasks.get(slot))) {
+        const controlTask = controlTasks.get(slot);
+        if (stopsWaiting(previous, task, controlTask)) {
           created.push(plannedTask(undefined, task));
           continue;
         }
-        if (previous?.id === task.id || this.#changesAnyway(previous, task, controlTasks.get(slot)))
-          continue;
+        const isUnchanged = previous?.id === task.id;
+        if (isUnchanged || this.#changesAnyway(previous, task, controlTask)) continue;
         const planned = plannedTask(previous, task);
         if (task.status.state === 'pending')
           waiting.push({ ...planned, why: task.status.err ?? 'no node was found yet' });
-        else (previous === undefined ? created : replaced).push(planned);
+        else if (previous === undefined) created.push(planned);
+        else replaced.push(planned);
       }
       for (const [slot, task] of before)
         if (!after.has(slot) && controlTasks.has(slot)) removed.push(plannedTask(task, undefined));
@@ -282,9 +290,13 @@ class Rehearsal {
    * Reports whether the slot would get a new task even without the command, because the control run has created a task there too.
    * The new task still counts as the command's effect if it is pending only with the command, or if the previous task's node is drained.
    */
-  #changesAnyway(previous: Task | undefined, next: Task, controlTask: Task | undefined): boolean {
+  #changesAnyway(
+    previous: Task | undefined,
+    current: Task,
+    controlTask: Task | undefined,
+  ): boolean {
     if (controlTask === undefined || controlTask.id === previous?.id) return false;
-    if (next.status.state === 'pending') return controlTask.status.state === 'pending';
+    if (current.status.state === 'pending') return controlTask.status.state === 'pending';
     return this.state.node(previous?.nodeId ?? '')?.spec.Availability !== 'drain';
   }
 }
@@ -292,19 +304,21 @@ class Rehearsal {
 /** Reports whether a pending task starts only because of the command. */
 const stopsWaiting = (
   previous: Task | undefined,
-  next: Task,
+  current: Task,
   controlTask: Task | undefined,
 ): boolean =>
-  previous?.id === next.id &&
+  previous?.id === current.id &&
   controlTask?.status.state === 'pending' &&
-  next.status.state !== 'pending';
+  current.status.state !== 'pending';
 
 function plannedTask(before: Task | undefined, after: Task | undefined): PlannedTask {
   const task = after ?? before;
+  const from = before?.nodeId ?? '';
+  const to = after?.nodeId ?? '';
   return {
     name: task === undefined ? '' : shownTaskName(task),
-    ...((before?.nodeId ?? '') !== '' && { from: before?.nodeId ?? '' }),
-    ...((after?.nodeId ?? '') !== '' && { to: after?.nodeId ?? '' }),
+    ...(from !== '' && { from }),
+    ...(to !== '' && { to }),
   };
 }
 

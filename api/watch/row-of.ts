@@ -77,7 +77,9 @@ export function serviceRow(
   const stack = stackOf(spec.Labels);
   const networks = Networks.flatMap(({ Target }) => (view.get('network', Target) ? [Target] : []));
   const ports = portsText(service.endpoint?.ports ?? spec.EndpointSpec?.Ports ?? []);
-  const reserved = Resources?.Reservations;
+  const reservedNanoCpus = Resources?.Reservations?.NanoCPUs ?? 0;
+  const reservedMemory = Resources?.Reservations?.MemoryBytes ?? 0;
+  const hasRun = isOfJob && jobRunOf(service) > 0;
   return {
     id: service.id,
     name: spec.Name,
@@ -90,10 +92,9 @@ export function serviceRow(
     ...(service.updateStatus !== undefined && { update: updateRow(service) }),
     ...(networks.length > 0 && { networks }),
     ...(ports !== '' && { ports }),
-    ...((reserved?.NanoCPUs ?? 0) > 0 && { reservedCpus: (reserved?.NanoCPUs ?? 0) / 1e9 }),
-    ...((reserved?.MemoryBytes ?? 0) > 0 && { reservedMemory: reserved?.MemoryBytes ?? 0 }),
-    ...(isOfJob &&
-      jobRunOf(service) > 0 && { lastRunAt: service.executedAt ?? service.meta.createdAt }),
+    ...(reservedNanoCpus > 0 && { reservedCpus: reservedNanoCpus / 1e9 }),
+    ...(reservedMemory > 0 && { reservedMemory }),
+    ...(hasRun && { lastRunAt: service.executedAt ?? service.meta.createdAt }),
     ...(service.nextRunAt !== undefined && { nextRunAt: service.nextRunAt }),
   };
 }

@@ -20,21 +20,22 @@ export function nodeAt(
   losses: readonly number[],
   at: number,
 ): Node | undefined {
-  const [next] = history.after;
-  const known = present ?? (next && removedNode(next));
-  if (known === undefined || known.meta.createdAt > at || next?.action === 'created')
-    return undefined;
-  const { id, description, spec, status, manager } = known;
+  const [nextEvent] = history.after;
+  const node = present ?? (nextEvent && removedNode(nextEvent));
+  if (node === undefined) return undefined;
+  const joinedLater = node.meta.createdAt > at || nextEvent?.action === 'created';
+  if (joinedLater) return undefined;
+  const { id, description, spec, status, manager } = node;
   // The first later event records the state before it. Without one, the state has not changed since.
-  const state = (next?.previousState ?? status.state) as NodeState;
+  const state = (nextEvent?.previousState ?? status.state) as NodeState;
   const isSameState = present !== undefined && !history.after.some(changesState);
-  const outage =
-    state === 'down' && outageAt(isSameState ? present : undefined, history, losses, at);
-  const role = (history.before.at(-1)?.role ?? known.role) as NodeRole;
+  const stillDown = isSameState ? present : undefined;
+  const outage = state === 'down' ? outageAt(stillDown, history, losses, at) : {};
+  const role = (history.before.at(-1)?.role ?? node.role) as NodeRole;
   const reachability: ManagerPlace['reachability'] = state === 'down' ? 'unreachable' : 'reachable';
   return compact({
     id,
-    meta: { ...known.meta, updatedAt: history.before.at(-1)?.at ?? unknownTime },
+    meta: { ...node.meta, updatedAt: history.before.at(-1)?.at ?? unknownTime },
     spec: { ...spec, Availability: availabilityAt(spec, history) },
     role,
     description,
@@ -65,16 +66,16 @@ const removedNode = ({ id = '', hostname = '', role, availability }: Step): Node
  * next event changed the availability, the value is guessed: `drain` before a change to `active`, and `active` before any other change.
  */
 function availabilityAt(spec: NodeSpec, { before, after }: History): NodeSpec['Availability'] {
-  const [last, next] = [before.at(-1), after[0]];
-  if (next === undefined) return spec.Availability;
-  const opposite = next.availability === 'active' ? 'drain' : 'active';
-  const inferred = next.changed?.includes('Availability') ? opposite : next.availability;
-  return (last?.availability ?? inferred) as NodeSpec['Availability'];
+  const [lastEvent, nextEvent] = [before.at(-1), after[0]];
+  if (nextEvent === undefined) return spec.Availability;
+  const opposite = nextEvent.availability === 'active' ? 'drain' : 'active';
+  const inferred = nextEvent.changed?.includes('Availability') ? opposite : nextEvent.availability;
+  return (lastEvent?.availability ?? inferred) as NodeSpec['Availability'];
 }
 
 /**
- * Returns the outage fields of a node that was down at that time. The leader leaves a down node's tasks in place for a while, until
- * `heldUntil`. Events do not record that time, so it is inferred from when the first task was declared lost or the node came back.
+ * Returns the outage fields of a node that was down at that time. The leader leaves a down node's tasks in place for a while, which is
+ * called a hold. Events do not record its end (`heldUntil`), so that is inferred from when the first task was lost or the node came back.
  * @param stillDown the present node, if it is still in the same outage. Only then is the outage's cause known.
  */
 function outageAt(
@@ -87,11 +88,11 @@ function outageAt(
   const since = before.findLast(changesState)?.at ?? outages?.at(-1)?.at ?? unknownTime;
   const lostAt = losses.find((time) => time >= since);
   const backAt = after.find(changesState)?.at;
-  const holdEndedAt = Math.min(
-    lostAt ?? backAt ?? stillDown?.heldUntil ?? since,
-    backAt ?? Infinity,
-  );
-  const heldUntil = since !== unknownTime && holdEndedAt > at ? holdEndedAt : undefined;
+  const inferredHoldEnd = lostAt ?? backAt ?? stillDown?.heldUntil ?? since;
+  // The hold ended at the latest when the node came back.
+  const holdEndedAt = Math.min(inferredHoldEnd, backAt ?? Infinity);
+  const wasStillHeld = since !== unknownTime && holdEndedAt > at;
+  const heldUntil = wasStillHeld ? holdEndedAt : undefined;
   // A node that just stops responding keeps its tasks only for the grace period. A longer wait had another reason, such as a stopped
   // daemon, and `until` is when that reason ended.
   const graceFrom = holdEndedAt - limits.outageGraceMs;

@@ -31,25 +31,29 @@ export function serviceAt(
   at: number,
 ): Service | undefined {
   const { before, after } = history;
-  const [next] = after;
-  if (next === undefined) return present && present.meta.createdAt <= at ? present : undefined;
-  if (next.action === 'created') return undefined;
-  const known = present ?? removedService(next);
+  const [nextEvent] = after;
+  if (nextEvent === undefined) {
+    // Without later events the service has not changed since, unless it did not exist yet.
+    const existed = present !== undefined && present.meta.createdAt <= at;
+    return existed ? present : undefined;
+  }
+  if (nextEvent.action === 'created') return undefined;
+  const service = present ?? removedService(nextEvent);
   const createdAt = before.findLast(({ action }) => action === 'created')?.at ?? unknownTime;
   const isSameSpec = present !== undefined && !after.some(changesSpec);
   const update = updateAt(history, at);
   return compact({
-    ...known,
+    ...service,
     meta: {
       version: 0,
       createdAt: isSameSpec ? present.meta.createdAt : createdAt,
       updatedAt: before.at(-1)?.at ?? unknownTime,
     },
     changedAt: isSameSpec ? present.changedAt : before.findLast(changesSpec)?.at,
-    spec: specAt(known, history, tasks, at),
+    spec: specAt(service, history, tasks, at),
     // The rules that detect problems treat a rollback without `previousSpec` as automatic. So the field is left out only for an automatic
     // rollback, and otherwise holds a placeholder.
-    previousSpec: isRequested(update, before) ? known.spec : undefined,
+    previousSpec: wasRollbackRequested(update, before) ? service.spec : undefined,
     updateStatus: update,
     moving: undefined,
   });
@@ -76,7 +80,9 @@ function specAt(
   at: number,
 ): ServiceSpec {
   // Take the image and replica count from the first later event: its `previous…` fields if it changed them, and otherwise its own values.
-  const [{ image = '', previousImage: Image = image, previousReplicas, mode }] = after as [Step];
+  const [nextEvent] = after as [Step];
+  const { image = '', previousReplicas, mode } = nextEvent;
+  const Image = nextEvent.previousImage ?? image;
   const Mode =
     previousReplicas === undefined ? mode : { Replicated: { Replicas: previousReplicas } };
   const newestTaskThen = [...tasks]
@@ -107,10 +113,10 @@ function updateAt({ before, after }: History, at: number): UpdateStatus | undefi
 }
 
 /** Reports whether a user requested the rollback. It is false only if the events show that natswarm began it. */
-function isRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
-  const first = before.find(
+function wasRollbackRequested(update: UpdateStatus | undefined, before: readonly Step[]): boolean {
+  const rollbackStart = before.find(
     (step) =>
       step.update?.state.startsWith('rollback') && step.update.startedAt === update?.startedAt,
   );
-  return first === undefined || first.by !== undefined;
+  return rollbackStart === undefined || rollbackStart.by !== undefined;
 }

@@ -23,31 +23,39 @@ export function successions(
   histories: Histories,
   serviceOf: (id: string) => Service | undefined,
 ): ReadonlyMap<string, Succession> {
-  // One list of events for each task, in the order of the tasks' first events. A global service's slot is its node.
-  const eventsOfTasks = [...histories.task.values()]
-    .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
-    .filter((steps): steps is [Step, ...Step[]] => steps.length > 0)
-    .toSorted(([a], [b]) => a.at - b.at);
-  const slots = Map.groupBy(
-    eventsOfTasks,
-    ([{ service, slot, node }]) => `${service?.id}.${slot || node}`,
-  );
   const found = new Map<string, Succession>();
-  for (const slot of slots.values()) {
+  for (const slotTasks of tasksBySlot(histories)) {
     let exits: readonly TaskExit[] = [];
-    for (const [i, steps] of slot.entries()) {
+    for (const [i, steps] of slotTasks.entries()) {
       const [{ id = '', service, image, at }] = steps;
-      const previous = slot[i - 1]?.[0];
+      const predecessorSteps = slotTasks[i - 1];
+      const predecessor = predecessorSteps?.[0];
       const changedAt = reconfiguredAt(histories.service.get(service?.id ?? ''), at);
-      const isUpdated = previous?.image !== image || (previous?.at ?? at) < changedAt;
+      const hasNewImage = predecessor?.image !== image;
+      const hasNewSettings = (predecessor?.at ?? at) < changedAt;
+      const isMoved = isStoppedAfter(predecessorSteps ?? [], at);
       // A task that results from an update or a move is not a restart, so it inherits no exits.
-      if (isUpdated || isStoppedAfter(slot[i - 1] ?? [], at)) exits = [];
-      found.set(id, { exits, replacedAt: slot[i + 1]?.[0].at });
+      if (hasNewImage || hasNewSettings || isMoved) exits = [];
+      found.set(id, { exits, replacedAt: slotTasks[i + 1]?.[0].at });
       const delayMs = restartDelayMs(serviceOf(service?.id ?? '')?.spec.TaskTemplate);
       exits = exitsAfter(exits, steps, delayMs);
     }
   }
   return found;
+}
+
+/** The events of one task, oldest first. */
+type TaskSteps = [Step, ...Step[]];
+
+/** Returns the tasks of each slot, ordered by their first events. A slot is one replica of a service; a global service has one per node. */
+function tasksBySlot(histories: Histories): Iterable<readonly TaskSteps[]> {
+  const tasks = [...histories.task.values()]
+    .map(({ before, after }) => [...before, ...after].filter(({ action }) => action !== 'removed'))
+    .filter((steps): steps is TaskSteps => steps.length > 0)
+    .toSorted(([a], [b]) => a.at - b.at);
+  const slotKeyOf = ([{ service, slot, node }]: TaskSteps): string =>
+    `${service?.id}.${slot || node}`;
+  return Map.groupBy(tasks, slotKeyOf).values();
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { type Objects, ofKinds } from '../../../domain/store/kinds/table.ts';
 import { isJob } from '../../../domain/model/mode.ts';
-import type { Service } from '../../../domain/model/objects.ts';
+import type { Node, Service } from '../../../domain/model/objects.ts';
 import type { Problem, ProblemKind } from '../../../domain/monitoring/problems/problem.ts';
 import { problems } from '../../../domain/monitoring/problems/problems.ts';
 import { Store } from '../../../domain/store/store.ts';
@@ -34,17 +34,17 @@ const reconstructed: ReadonlySet<ProblemKind> = new Set([
 /**
  * Returns the dashboard's rows, cells and problems as they were at the time `at`.
  * @param now ms; the time of `present`
- * @param rest called between steps; it may yield to other work
+ * @param yieldCpu called between steps; it may yield to other work
  */
 export async function stateAt(
   present: View,
   histories: Histories,
   { at, now }: { readonly at: number; readonly now: number },
-  rest: () => Promise<void> | undefined,
+  yieldCpu: () => Promise<void> | undefined,
 ): Promise<PastState> {
-  const view = await viewAt(present, histories, at, rest);
+  const view = await viewAt(present, histories, at, yieldCpu);
   const picture = new Picture(view);
-  await picture.update(view, rest);
+  await picture.update(view, yieldCpu);
   // Other kinds of problem are taken from the present, if they had already begun at that time. The problem of a flapping node
   // (`node-resting`) is left out. Its `since` is the start of the node's last outage, during which the node was shown as down instead.
   const ongoingProblems = problems({ view: present }, now).filter(
@@ -55,7 +55,7 @@ export async function stateAt(
     problem.ids.some((id) => isJob(view.service(id) ?? { spec: { Mode: {} } }));
   const isReconstructed = (problem: Problem): boolean =>
     reconstructed.has(problem.kind) && !isOfJob(problem);
-  await rest();
+  await yieldCpu();
   const problemRows = [
     ...problems({ view }, at).filter(isReconstructed),
     ...ongoingProblems.filter((problem) => !isReconstructed(problem)),
@@ -71,46 +71,65 @@ async function viewAt(
   present: View,
   histories: Histories,
   at: number,
-  rest: () => Promise<void> | undefined,
+  yieldCpu: () => Promise<void> | undefined,
 ): Promise<View> {
-  const historiesOfKind = (
-    kind: 'node' | 'service' | 'task',
-  ): readonly (readonly [string, History])[] => {
-    const ids = [...present.list(kind)].map(({ id }) => id);
-    const all = new Set([...ids, ...histories[kind].keys()]);
-    return [...all].map((id) => [id, histories[kind].get(id) ?? noHistory()]);
-  };
-  const losses = lossesIn(histories);
-  const node = historiesOfKind('node').flatMap(
-    ([id, history]) => nodeAt(present.node(id), history, losses.get(id) ?? [], at) ?? [],
-  );
-  const service = historiesOfKind('service').flatMap(([id, history]) => {
-    const found = serviceAt(present.service(id), history, present.tasksOfService(id), at);
-    return found && isShown(found, present) ? found : [];
-  });
+  const nodeList = nodesAt(present, histories, at);
+  const serviceList = servicesAt(present, histories, at);
+  const nodes = new Map(nodeList.map((node) => [node.id, node]));
   const services = new Map(
-    service.map((one) => [
-      one.id,
-      { service: one, reconfiguredAt: reconfiguredAt(histories.service.get(one.id), at) },
+    serviceList.map((service) => [
+      service.id,
+      { service, reconfiguredAt: reconfiguredAt(histories.service.get(service.id), at) },
     ]),
   );
-  const nodes = new Map(node.map((one) => [one.id, one]));
   const successionByTask = successions(histories, (id) => services.get(id)?.service);
-  await rest();
-  const task = historiesOfKind('task').flatMap(([id, history]) => {
-    const known = present.task(id);
-    const owner = services.get(known?.serviceId ?? history.after[0]?.service?.id ?? '');
-    return (
-      (owner && taskAt(known, history, { ...owner, ...successionByTask.get(id), nodes }, at)) ?? []
-    );
+  await yieldCpu();
+  const task = historiesOfKind('task', present, histories).flatMap(([id, history]) => {
+    const presentTask = present.task(id);
+    const serviceId = presentTask?.serviceId ?? history.after[0]?.service?.id ?? '';
+    const owner = services.get(serviceId);
+    if (owner === undefined) return [];
+    const surroundings = { ...owner, ...successionByTask.get(id), nodes };
+    return taskAt(presentTask, history, surroundings, at) ?? [];
   });
-  await rest();
-  const others = ofKinds<Objects>((kind) =>
+  await yieldCpu();
+  const existingThen = ofKinds<Objects>((kind) =>
     [...present.list(kind)].filter(({ meta }) => meta.createdAt <= at),
   );
   // A `home` records the node that holds a local volume. It is left out if the volume has later events, because it may have moved.
-  const home = others.home.filter(({ id }) => !histories.volume.get(id)?.after.length);
-  return Store.load(present.index, { ...others, node, service, task, home });
+  const home = existingThen.home.filter(({ id }) => !histories.volume.get(id)?.after.length);
+  return Store.load(present.index, {
+    ...existingThen,
+    node: nodeList,
+    service: serviceList,
+    task,
+    home,
+  });
+}
+
+function nodesAt(present: View, histories: Histories, at: number): Node[] {
+  const losses = lossesIn(histories);
+  return historiesOfKind('node', present, histories).flatMap(
+    ([id, history]) => nodeAt(present.node(id), history, losses.get(id) ?? [], at) ?? [],
+  );
+}
+
+function servicesAt(present: View, histories: Histories, at: number): Service[] {
+  return historiesOfKind('service', present, histories).flatMap(([id, history]) => {
+    const service = serviceAt(present.service(id), history, present.tasksOfService(id), at);
+    return service && isShown(service, present) ? service : [];
+  });
+}
+
+/** Returns the ID and history of each object that exists now or has events, and so may have existed at the requested time. */
+function historiesOfKind(
+  kind: 'node' | 'service' | 'task',
+  present: View,
+  histories: Histories,
+): readonly (readonly [id: string, history: History])[] {
+  const presentIds = [...present.list(kind)].map(({ id }) => id);
+  const ids = new Set([...presentIds, ...histories[kind].keys()]);
+  return [...ids].map((id) => [id, histories[kind].get(id) ?? noHistory()]);
 }
 
 /** Reports whether a service appears in a past state. Dispatched jobs are hidden. So are removed jobs, as they may have been dispatched. */

@@ -13,7 +13,7 @@ import { type History, type Step, unknownTime } from './history.ts';
 import type { Succession } from './slots.ts';
 
 // Reconstructs a task as it was at a past time, `at`. A `Step` is one event of the task. Its `History` has the events `before` and `after`
-// that time, oldest first; `last` and `next` are the two events closest to it. `present` is the stored task, if it still exists.
+// that time, oldest first; `lastEvent` and `nextEvent` are the two events closest to it. `present` is the stored task, if it still exists.
 // `unknownTime` (0) stands for a time that the events do not reveal. A task is "wanted" while its desired state says that it should run.
 
 /** The task's context. `Succession` adds how the slot's earlier tasks exited (`exits`), and when the next was created (`replacedAt`). */
@@ -34,78 +34,115 @@ export function taskAt(
 ): Task | undefined {
   const { service, reconfiguredAt, exits } = surroundings;
   const { before, after } = history;
-  const [last, next] = [before.at(-1), after[0]];
-  // A task's first event has no previous state. If that is the next event, the task did not exist yet.
-  const existed = next ? next.previousState !== undefined : present && present.meta.createdAt <= at;
-  if (!existed) return undefined;
-  const state = (next?.previousState ?? present?.status.state) as TaskState;
+  const [lastEvent, nextEvent] = [before.at(-1), after[0]];
+  if (!existedAt(present, nextEvent, at)) return undefined;
+  const state = (nextEvent?.previousState ?? present?.status.state) as TaskState;
   // events do not tell to which run of a job a finished task belonged
   if (isJob(service) && isTerminal(state)) return undefined;
-  const ifPast = (time: number | undefined): number | undefined =>
-    time !== undefined && time <= at ? time : undefined;
-  const enteredAt = (name: TaskState): number | undefined =>
-    before.find((step) => step.isNewState && step.state === name)?.at;
-  // Each time comes from the stored task or from an earlier event, whichever still has it.
-  const runningAt =
-    ifPast(present?.runningAt) ??
-    enteredAt('running') ??
-    (state === 'running' ? unknownTime : undefined);
-  const since = enteredAt(state) ?? ifPast(present?.status.at) ?? runningAt ?? unknownTime;
-  const createdAt =
-    present?.meta.createdAt ?? enteredAt('new') ?? enteredAt('pending') ?? unknownTime;
+  const { createdAt, runningAt, since } = timesAt(state, present, before, at);
   // A task that has exited keeps its desired state until the leader replaces it. From then on, its desired state is `shutdown`.
   const desiredAfterExit =
-    last && at < wantedUntil(last, createdAt, surroundings)
-      ? (last.desiredState as DesiredState)
+    lastEvent && at < wantedUntil(lastEvent, createdAt, surroundings)
+      ? (lastEvent.desiredState as DesiredState)
       : 'shutdown';
   const desired = isTerminal(state) ? desiredAfterExit : desiredAt(present, history, service);
-  const image = present?.spec.ContainerSpec.Image ?? next?.image ?? '';
+  const image = present?.spec.ContainerSpec.Image ?? nextEvent?.image ?? '';
   const hasNoNode = (state === 'new' || state === 'pending') && !isGlobal(service);
   return compact({
     ...templateAt(service, image, createdAt < reconfiguredAt),
-    id: present?.id ?? next?.id ?? '',
+    id: present?.id ?? nextEvent?.id ?? '',
     meta: {
       version: 0,
       createdAt,
-      updatedAt: last?.at ?? ifPast(present?.meta.updatedAt) ?? since,
+      updatedAt: lastEvent?.at ?? ifPast(present?.meta.updatedAt, at) ?? since,
     },
-    slot: present?.slot ?? next?.slot ?? 0,
-    nodeId: hasNoNode ? '' : (present?.nodeId ?? next?.node ?? ''),
+    slot: present?.slot ?? nextEvent?.slot ?? 0,
+    nodeId: hasNoNode ? '' : (present?.nodeId ?? nextEvent?.node ?? ''),
     desired,
-    status: compact({ state, at: since, message: '', err: errorAt(state, present, last, service) }),
+    status: compact({
+      state,
+      at: since,
+      message: '',
+      err: errorAt(state, present, lastEvent, service),
+    }),
     runningAt,
     exits: (present ? present.exits : exits) ?? [],
     endedInOutage: present?.endedInOutage,
     run: isJob(service) ? jobRunOf(service) : undefined,
-    // A stranded task was declared lost with its node, but has not been replaced.
-    isStranded:
-      isWanted(desired) &&
-      (next ? last?.action === 'lost' : present?.isStranded && !!ifPast(present.strandedAt)),
+    isStranded: isWanted(desired) && wasLostAt(present, history, at),
   });
+}
+
+/** Reports whether the task existed at that time. */
+function existedAt(present: Task | undefined, nextEvent: Step | undefined, at: number): boolean {
+  // A task's first event has no previous state. If that is the next event, the task did not exist yet.
+  if (nextEvent) return nextEvent.previousState !== undefined;
+  return present !== undefined && present.meta.createdAt <= at;
+}
+
+/** Returns the time unless it is later than `at`. */
+const ifPast = (time: number | undefined, at: number): number | undefined =>
+  time !== undefined && time <= at ? time : undefined;
+
+interface TaskTimes {
+  readonly createdAt: number;
+  /** When the task began to run. Undefined if it had not. */
+  readonly runningAt: number | undefined;
+  /** When the task entered the state that it had at the requested time. */
+  readonly since: number;
+}
+
+/** Returns the times of a task that was in `state`. Each comes from the stored task or from an earlier event, whichever still has it. */
+function timesAt(
+  state: TaskState,
+  present: Task | undefined,
+  before: readonly Step[],
+  at: number,
+): TaskTimes {
+  const enteredAt = (name: TaskState): number | undefined =>
+    before.find((step) => step.isNewState && step.state === name)?.at;
+  const recordedRunningAt = ifPast(present?.runningAt, at) ?? enteredAt('running');
+  const runningAt = recordedRunningAt ?? (state === 'running' ? unknownTime : undefined);
+  const since = enteredAt(state) ?? ifPast(present?.status.at, at) ?? runningAt ?? unknownTime;
+  const createdAt =
+    present?.meta.createdAt ?? enteredAt('new') ?? enteredAt('pending') ?? unknownTime;
+  return { createdAt, runningAt, since };
+}
+
+/** Reports whether the task had been declared lost with its node. A lost task that is still wanted, and so not replaced, is "stranded". */
+function wasLostAt(
+  present: Task | undefined,
+  { before, after }: History,
+  at: number,
+): boolean | undefined {
+  if (after.length > 0) return before.at(-1)?.action === 'lost';
+  return present?.isStranded && Boolean(ifPast(present.strandedAt, at));
 }
 
 /** How long the leader may take to replace a task, ms. */
 const reactionMs = 2_000;
 
 /**
- * Returns the time at which an ended task's desired state became `shutdown`. `end` is the task's last event before the requested time.
+ * Returns the time at which an ended task's desired state became `shutdown`. `exitEvent` is the task's last event before the requested time.
  * - A global service's task on a drained node: when the task ended.
  * - A global service's task on a paused node, if it ended during its restart delay: when it was replaced, which may be never.
  * - Otherwise when the task ended, or when its restart delay ended if it was still waiting. If the replacement was created no more than
  * `reactionMs` after that, the time of the replacement is used instead.
  */
 function wantedUntil(
-  end: Step,
+  exitEvent: Step,
   createdAt: number,
   { service, replacedAt, nodes }: Surroundings,
 ): number {
   // a global service replaces no task on a paused node, and gives up those on a drained one
-  const availability = isGlobal(service) && nodes.get(end.node ?? '')?.spec.Availability;
-  if (availability === 'drain') return end.at;
-  if (availability === 'pause' && end.desiredState === 'ready') return replacedAt ?? Infinity;
+  const availability = isGlobal(service) && nodes.get(exitEvent.node ?? '')?.spec.Availability;
+  if (availability === 'drain') return exitEvent.at;
+  if (availability === 'pause' && exitEvent.desiredState === 'ready') return replacedAt ?? Infinity;
   // The desired state `ready` means that the task exited while it was still waiting out its restart delay.
   const delayEnd =
-    end.desiredState === 'ready' ? createdAt + restartDelayMs(service.spec.TaskTemplate) : end.at;
+    exitEvent.desiredState === 'ready'
+      ? createdAt + restartDelayMs(service.spec.TaskTemplate)
+      : exitEvent.at;
   return replacedAt !== undefined && replacedAt < delayEnd + reactionMs ? replacedAt : delayEnd;
 }
 
@@ -118,14 +155,14 @@ function desiredAt(
   { before, after }: History,
   service: Service,
 ): DesiredState {
-  const [last, next] = [before.at(-1), after[0]];
-  const known = next === undefined ? present?.desired : last?.desiredState;
-  if (known !== undefined) return known as DesiredState;
+  const [lastEvent, nextEvent] = [before.at(-1), after[0]];
+  const recorded = nextEvent === undefined ? present?.desired : lastEvent?.desiredState;
+  if (recorded !== undefined) return recorded as DesiredState;
   // If the next event did not change the desired state, it still shows the earlier one. If it did, the usual predecessor is assumed:
   // `ready` before `running`, and otherwise the normal desired state of a job's or a service's task.
-  const changesDesired = next?.isNewState === false && next.action === next.state;
-  if (!changesDesired) return next?.desiredState as DesiredState;
-  if (next.desiredState === 'running') return 'ready';
+  const changesDesired = nextEvent?.isNewState === false && nextEvent.action === nextEvent.state;
+  if (!changesDesired) return nextEvent?.desiredState as DesiredState;
+  if (nextEvent.desiredState === 'running') return 'ready';
   return isJob(service) ? 'complete' : 'running';
 }
 
@@ -136,11 +173,11 @@ function desiredAt(
 function errorAt(
   state: TaskState,
   present: Task | undefined,
-  last: Step | undefined,
+  lastEvent: Step | undefined,
   service: Service,
 ): string | undefined {
-  const known = present?.status.state === state ? present.status.err : last?.error;
-  return known ?? (state === 'pending' ? service.id : undefined);
+  const recorded = present?.status.state === state ? present.status.err : lastEvent?.error;
+  return recorded ?? (state === 'pending' ? service.id : undefined);
 }
 
 /**
