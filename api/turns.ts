@@ -11,6 +11,7 @@ interface Waiting {
 export class Turns {
   readonly #pauseFactor: number;
   readonly #waiting: Waiting[] = [];
+  /** Whether a turn or its pause is in progress, so that the start of the next turn is already scheduled. */
   #isBusy = false;
   #begunAt = 0;
 
@@ -22,24 +23,27 @@ export class Turns {
   next(signal?: AbortSignal): Promise<void> {
     return new Promise((begin) => {
       this.#waiting.push({ begin, signal });
-      if (!this.#isBusy) setImmediate(this.#begin);
+      if (!this.#isBusy) setImmediate(this.#startTurn);
       this.#isBusy = true;
     });
   }
 
-  readonly #begin = (): void => {
+  /** Starts the turn of the first caller that has not given up, and schedules the turn after it. */
+  readonly #startTurn = (): void => {
     this.#isBusy = false;
     while (!this.#isBusy) {
-      const next = this.#waiting.shift();
-      if (next === undefined) return;
-      next.begin();
-      this.#isBusy = next.signal?.aborted !== true;
+      const caller = this.#waiting.shift();
+      if (caller === undefined) return;
+      caller.begin();
+      // A caller that has given up is resolved too, but it does no work, so it does not use up the turn.
+      const hasGivenUp = caller.signal?.aborted === true;
+      this.#isBusy = !hasGivenUp;
     }
     this.#begunAt = performance.now();
-    setImmediate(this.#pauseFactor === 0 ? this.#begin : this.#pause);
+    setImmediate(this.#pauseFactor === 0 ? this.#startTurn : this.#pauseAfterTurn);
   };
 
-  readonly #pause = (): void => {
-    setTimeout(this.#begin, this.#pauseFactor * (performance.now() - this.#begunAt));
+  readonly #pauseAfterTurn = (): void => {
+    setTimeout(this.#startTurn, this.#pauseFactor * (performance.now() - this.#begunAt));
   };
 }

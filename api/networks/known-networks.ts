@@ -33,9 +33,9 @@ export class KnownNetworks {
   readonly all: readonly KnownNetwork[];
   readonly #loadErrors: LoadErrors;
 
-  constructor(all: readonly KnownNetwork[], missing: LoadErrors) {
+  constructor(all: readonly KnownNetwork[], loadErrors: LoadErrors) {
     this.all = all;
-    this.#loadErrors = missing;
+    this.#loadErrors = loadErrors;
   }
 
   /**
@@ -44,15 +44,13 @@ export class KnownNetworks {
    */
   find(reference: string, scope = ''): KnownNetwork | undefined {
     const inScope = scope === '' ? this.all : this.all.filter((one) => scopeOf(one) === scope);
-    const found =
-      inScope.find(({ id, here }) => id === reference || here?.Id === reference) ??
-      (reference === ''
-        ? undefined
-        : pick('network', reference, inScope, ({ name }) => name === reference));
-    const { swarm, local } = this.#loadErrors;
-    const missing = scope === 'swarm' ? swarm : (swarm ?? local);
-    if (found === undefined && missing !== undefined) throw missing;
-    return found;
+    const byId = inScope.find(({ id, here }) => id === reference || here?.Id === reference);
+    const found = byId ?? pick('network', reference, inScope, ({ name }) => name === reference);
+    if (found !== undefined) return found;
+    const { swarm: swarmError, local: engineError } = this.#loadErrors;
+    const loadError = scope === 'swarm' ? swarmError : (swarmError ?? engineError);
+    if (loadError !== undefined) throw loadError;
+    return undefined;
   }
 
   /** Whether this node is a manager that failed to read the cluster state. Always false on a worker. */
@@ -89,10 +87,12 @@ export async function knownNetworks({
   if (engineResult.status === 'rejected' && view === undefined) throw engineResult.reason;
   const here = engineResult.status === 'fulfilled' ? engineResult.value : [];
   const standIns = standInsOf(here);
-  const ofCluster =
-    view === undefined ? [...standIns].map(standIn) : storedNetworks(view, standIns);
-  const ofEngine = here.filter((network) => clusterIdOf(network) === undefined).map(ownNetwork);
-  return new KnownNetworks([...ofCluster, ...ofEngine], {
+  const swarmNetworks =
+    view === undefined ? [...standIns].map(knownByStandIn) : storedNetworks(view, standIns);
+  const localNetworks = here
+    .filter((network) => clusterIdOf(network) === undefined)
+    .map(engineOnlyNetwork);
+  return new KnownNetworks([...swarmNetworks, ...localNetworks], {
     ...(state.status === 'rejected' && { swarm: state.reason as unknown }),
     ...(engineResult.status === 'rejected' && { local: engineResult.reason as unknown }),
   });
@@ -124,14 +124,14 @@ function storedNetworks(view: View, standIns: StandIns): readonly KnownNetwork[]
   });
 }
 
-const standIn = ([id, found]: readonly [string, Pick<KnownNetwork, 'here' | 'more'>]) => ({
+const knownByStandIn = ([id, found]: readonly [string, Pick<KnownNetwork, 'here' | 'more'>]) => ({
   id,
   name: found.here?.Name ?? id,
   isOfCluster: true,
   ...found,
 });
 
-const ownNetwork = (here: NetworkResource): KnownNetwork => ({
+const engineOnlyNetwork = (here: NetworkResource): KnownNetwork => ({
   id: here.Id,
   name: here.Name,
   isOfCluster: false,

@@ -30,8 +30,8 @@ export const jobHandlers: Handlers = {
       .update(JSON.stringify(canonical(written)))
       .digest('hex');
     // Check for an existing job first, because the networks or the image of a finished job may be gone.
-    const known = sameJob(await deps.swarm.read(), Name, jobDigest);
-    if (known !== undefined) return known;
+    const existing = sameJob(await deps.swarm.read(), Name, jobDigest);
+    if (existing !== undefined) return existing;
     const Labels = {
       ...spec.Labels,
       ...(timeoutMs !== undefined && { [jobLabels.timeout]: `${timeoutMs}ms` }),
@@ -42,11 +42,9 @@ export const jobHandlers: Handlers = {
       const { body } = await serviceActions.create(deps, caller, given);
       const { ID, Warnings } = body as { ID: string; Warnings: readonly string[] | null };
       const ignored = ignoredFields(serviceType, written).join(', ');
-      const all = [
-        Warnings ?? [],
-        ignored ? `ignored unknown fields of the spec: ${ignored}` : [],
-      ].flat();
-      return { ID, ...(all.length > 0 && { Warnings: all }) };
+      const warnings = [...(Warnings ?? [])];
+      if (ignored) warnings.push(`ignored unknown fields of the spec: ${ignored}`);
+      return { ID, ...(warnings.length > 0 && { Warnings: warnings }) };
     } catch (error) {
       // A concurrent request may have created the same job since the check above.
       if (clientFault(error).code !== 'AlreadyExists') throw error;
@@ -57,7 +55,7 @@ export const jobHandlers: Handlers = {
   },
 
   async 'service.wait'(deps, { id, waitMs = 0 }) {
-    const view = await readAtEnd(deps, id, Math.min(waitMs, jobWaitMsMax));
+    const view = await waitForJobEnd(deps, id, Math.min(waitMs, jobWaitMsMax));
     const job = required('service', id, view.service(id));
     const result = jobResultView(job);
     const HasFinalLogs = result.Result !== undefined && hasFinalLogs(view, job);
@@ -70,10 +68,12 @@ function canonical(value: unknown, path: readonly string[] = []): unknown {
   if (path.length > depthMax) throw daemonFault('InvalidArgument', 'the spec is nested too deeply');
   if (Array.isArray(value)) return value.map((item) => canonical(item, [...path, '']));
   if (!isRecord(value)) return value;
+  // A path that ends with `secrets` or `configs` and a list entry leads to a reference to a secret or config.
   const isReference = /^(secrets|configs)$/i.test(path.at(-2) ?? '');
+  const isRotatedId = (key: string): boolean => isReference && /^(secret|config)id$/i.test(key);
   return Object.fromEntries(
     Object.entries(value)
-      .filter(([key, item]) => item !== null && !(isReference && /^(secret|config)id$/i.test(key)))
+      .filter(([key, item]) => item !== null && !isRotatedId(key))
       .sort(([a], [b]) => compareText(a, b))
       .map(([key, item]) => [key, canonical(item, [...path, key])]),
   );
@@ -91,11 +91,14 @@ function sameJob(view: View, name: string, digest: string): { readonly ID: strin
 }
 
 /** Waits until the job has ended or is removed, for at most `waitMs`, and returns the state at that time. */
-async function readAtEnd({ swarm, closing }: Deps, id: string, waitMs: number): Promise<View> {
+async function waitForJobEnd({ swarm, closing }: Deps, id: string, waitMs: number): Promise<View> {
   const ended = new AbortController();
   const unwatch = swarm.watch((changes) => {
-    for (const { kind, id: changed, after } of changes)
-      if (kind === 'service' && changed === id && (!after || jobEndOf(after))) ended.abort();
+    for (const change of changes) {
+      if (change.kind !== 'service' || change.id !== id) continue;
+      const isRemovedOrEnded = !change.after || jobEndOf(change.after);
+      if (isRemovedOrEnded) ended.abort();
+    }
   });
   try {
     const view = await swarm.read();

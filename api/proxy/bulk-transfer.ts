@@ -40,6 +40,11 @@ export function forwardBulk(
   new BulkTransfer(engine, req, client, refuse).begin(requestHead(req, path), first);
 }
 
+/**
+ * One request and its response. The request's body is copied to the engine while the response is copied to the client. The response has
+ * two phases: `#head` collects its head, and then `#framing` follows its body. The transfer ends once, by `#finish` or `#fail`.
+ * A "pump" copies one socket's data to the other through a reused buffer; its writer calls `sent` when the buffer is free again.
+ */
 class BulkTransfer {
   readonly #engine: EngineClient;
   readonly #refuse: Refuse;
@@ -86,11 +91,11 @@ class BulkTransfer {
   }
 
   /** Wraps a writer so that it ignores data after the transfer's end, and so that an exception fails the transfer with `asError`. */
-  #guard(take: Write, asError: (error: unknown) => unknown): Write {
+  #guard(write: Write, asError: (error: unknown) => unknown): Write {
     return (data, sent) => {
       if (this.#isOver) return;
       try {
-        take(data, sent);
+        write(data, sent);
       } catch (error) {
         this.#fail(asError(error));
       }
@@ -100,14 +105,14 @@ class BulkTransfer {
   #takeResponse(data: Buffer, sent: () => void): void {
     let body = data;
     if (this.#head !== undefined) {
-      const begun = Buffer.concat([this.#head, data]);
-      this.#head = begun;
-      const read = parseResponseHead(begun);
+      const received = Buffer.concat([this.#head, data]);
+      this.#head = received;
+      const read = parseResponseHead(received);
       if (read === undefined) return;
       this.#toClient.write(read.text, 'latin1');
       this.#framing = read.body;
       this.#head = undefined;
-      body = begun.subarray(read.length);
+      body = received.subarray(read.length);
     }
     this.#framing?.read(body);
     if (body.length > 0) this.#toClient.write(body, sent);
@@ -116,7 +121,8 @@ class BulkTransfer {
 
   /** Handles the engine closing its connection. That is an error, unless the response's head has arrived and declares no body length. */
   #onEnd(): void {
-    if (this.#head === undefined && this.#framing === undefined) this.#finish();
+    const endsWithConnection = this.#head === undefined && this.#framing === undefined;
+    if (endsWithConnection) this.#finish();
     else this.#fail(this.#engine.unavailableError());
   }
 
@@ -148,16 +154,20 @@ function bodyWriter(req: IncomingMessage, to: () => Socket): Write {
   return (data, sent) => {
     if (body.isDone) return;
     const pieces = body.read(data).body;
-    const size = pieces.reduce((sum, { length }) => sum + length, 0);
-    const parts = [...pieces];
-    if (isChunked && size > 0) parts.unshift(Buffer.from(`${size.toString(16)}\r\n`));
-    if (isChunked && size > 0) parts.push(lineEnd);
+    const parts = isChunked ? asChunk(pieces) : [...pieces];
     if (isChunked && body.isDone) parts.push(Buffer.from(`0\r\n${body.trailers}\r\n`, 'latin1'));
     to().cork();
     for (const [i, part] of parts.entries())
       to().write(part, i === parts.length - 1 ? sent : undefined);
     to().uncork();
   };
+}
+
+/** Frames data as one HTTP chunk. Empty data is not framed, because an empty chunk would end the body. */
+function asChunk(pieces: readonly Buffer[]): Buffer[] {
+  const size = pieces.reduce((sum, { length }) => sum + length, 0);
+  if (size === 0) return [...pieces];
+  return [Buffer.from(`${size.toString(16)}\r\n`), ...pieces, lineEnd];
 }
 
 /** Serializes the request's head. It needs no escaping, because Node's parser refuses a target or value that would break it. */

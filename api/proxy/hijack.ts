@@ -14,7 +14,12 @@ import { containerPlace, type EnginePlace, mayReferToTask } from './task-contain
 import { RemoteEngine } from './tunnel-socket.ts';
 import { splitVersion } from '../http/version.ts';
 
-/** Proxies requests whose connection turns into a raw byte stream (attach, exec, BuildKit sessions), which Docker calls hijacking. */
+/**
+ * Proxies requests whose connection turns into a raw byte stream (attach, exec, BuildKit sessions), which Docker calls hijacking.
+ * 1. `FrontRequest` tells Node's HTTP server to hand over the connection after the request's head.
+ * 2. `takeOver` finds the engine for the request. Port forwards and bulk transfers also arrive there, and are handled by other files.
+ * 3. `hijack` sends the request to the engine. If the engine responds with a raw stream, bytes are then copied in both directions.
+ */
 
 /** Requests after which the engine may send raw bytes on the connection, with or without an `Upgrade` header. */
 const hijacking = /^\/(?:containers\/.+\/attach|exec\/[^/]+\/start|session|grpc)$/s;
@@ -45,10 +50,14 @@ export class FrontRequest extends IncomingMessage {
     const target = parseTarget(this.url ?? '');
     if (target.kind !== 'ok') return false;
     const { path } = splitVersion(target.path);
-    const isWanted = isOwnPath(path)
-      ? this.#isUpgrade && forwardPath.test(path)
-      : this.#isUpgrade || (this.method === 'POST' && hijacking.test(path)) || isBulk(this, path);
-    return isWanted && hasOneLength(this);
+    return this.#needsRawConnection(path) && hasOneLength(this);
+  }
+
+  #needsRawConnection(path: string): boolean {
+    if (isOwnPath(path)) return this.#isUpgrade && forwardPath.test(path);
+    if (this.#isUpgrade) return true;
+    const mayHijack = this.method === 'POST' && hijacking.test(path);
+    return mayHijack || isBulk(this, path);
   }
 }
 
@@ -118,14 +127,14 @@ function hijack(
       'Upgrade',
       response.headers.upgrade ?? 'tcp',
     ]);
-    join(client, socket as Socket, input.release(), first, watch);
+    joinSockets(client, socket as Socket, input.release(), first, watch);
   });
   toEngine.on('response', (response) => {
     hasResponded = true;
     const watch = isRawStream(response) ? beginStream() : undefined;
     writeHead(client, response, watch ? [] : ['Connection', 'close']);
-    const rest = input.release();
-    if (watch) joinResponse(client, response, rest, watch);
+    const bytesAfterBody = input.release();
+    if (watch) joinResponse(client, response, bytesAfterBody, watch);
     else relayResponse(client, response);
   });
   toEngine.flushHeaders();
@@ -140,14 +149,14 @@ function clientInput(
   body: BodyReader,
   refuse: (error: unknown) => void,
 ) {
-  let rest: Buffer = Buffer.alloc(0);
+  let bytesAfterBody: Buffer = Buffer.alloc(0);
   const onDrain = (): void => {
     if (!body.isDone) client.resume();
   };
   const onData = (data: Buffer): void => {
     try {
       const read = body.read(data);
-      rest = Buffer.concat([rest, read.rest]);
+      bytesAfterBody = Buffer.concat([bytesAfterBody, read.rest]);
       for (const piece of read.body) if (!toEngine.write(piece)) client.pause();
     } catch (error) {
       refuse(error);
@@ -170,7 +179,7 @@ function clientInput(
     release(): Buffer {
       client.off('data', onData).off('end', onEnd);
       toEngine.off('drain', onDrain);
-      return rest;
+      return bytesAfterBody;
     },
   };
 }
@@ -187,7 +196,7 @@ const isRawStream = (response: IncomingMessage): boolean =>
   );
 
 /** Copies raw bytes in both directions. The end of one direction is forwarded, and the other stays open. */
-function join(
+function joinSockets(
   client: Socket,
   engine: Socket,
   input: Buffer,
@@ -208,15 +217,15 @@ function join(
     () => fromEngine,
     () => fromClient,
   );
-  const fromClientFirst = Buffer.concat([input, unread(client.pause())]);
-  const fromEngineFirst = Buffer.concat([output, unread(engine.pause())]);
+  const pendingInput = Buffer.concat([input, unread(client.pause())]);
+  const pendingOutput = Buffer.concat([output, unread(engine.pause())]);
   const fromClient = reread(client, toEngine);
   const fromEngine = reread(engine, toClient);
   fromClient.on('error', () => fromClient.destroy()).on('end', () => fromEngine.end());
   fromEngine.on('error', () => fromEngine.destroy());
   watchOutcome(fromClient, fromEngine, watch);
-  if (fromClientFirst.length > 0) fromEngine.write(fromClientFirst);
-  if (fromEngineFirst.length > 0) fromClient.write(fromEngineFirst);
+  if (pendingInput.length > 0) fromEngine.write(pendingInput);
+  if (pendingOutput.length > 0) fromClient.write(pendingOutput);
   // The engine's connection is gone. Keep reading from the client, because only a read detects that the client has closed too.
   fromEngine.on('close', () => fromClient.resume());
   fromClient.on('close', () => fromEngine.destroy());

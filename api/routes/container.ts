@@ -23,6 +23,7 @@ export function containerRoutes(deps: Deps): Routes {
   };
 }
 
+/** Lists containers. The engine does that itself unless the `is-task` filter is used, which is applied here by the tasks' label. */
 async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
   const { res, raw } = call;
   const [path = '', query] = raw.split('?');
@@ -31,24 +32,23 @@ async function list(deps: Deps, call: RouteCall): Promise<RouteReply | undefined
   const wantsTasks = isTaskFilterValue(filters);
   if (wantsTasks === undefined) {
     if (params.has('filters')) params.set('filters', filters);
-    return passThrough(
-      deps,
-      filters === '' ? call : { ...call, raw: `${path}?${params.toString()}` },
-    );
+    if (filters === '') return passThrough(deps, call);
+    return passThrough(deps, { ...call, raw: `${path}?${params.toString()}` });
   }
   // The `is-task` filter is applied here, so the limit must be applied here too, after the filter. In Docker a limit implies `all`.
   const limit = Number(params.get('limit') ?? 0);
   if (limit > 0) params.set('all', '1');
   params.delete('limit');
-  const rest = JSON.parse(filters) as Record<string, unknown>;
-  delete rest['is-task'];
-  params.set('filters', JSON.stringify(rest));
+  const engineFilters = JSON.parse(filters) as Record<string, unknown>;
+  delete engineFilters['is-task'];
+  params.set('filters', JSON.stringify(engineFilters));
   const signal = disconnectSignal(res, deps.closing);
   const containers = (await deps.engine.forward(
     `${path}?${params.toString()}`,
     signal,
   )) as Container[];
-  const found = containers.filter(({ Labels }) => taskLabel in (Labels ?? {}) === wantsTasks);
+  const isTask = ({ Labels }: Container): boolean => taskLabel in (Labels ?? {});
+  const found = containers.filter((container) => isTask(container) === wantsTasks);
   return ok(await containersWithClusterIds(deps.engine, limit > 0 ? found.slice(0, limit) : found));
 }
 
@@ -78,12 +78,12 @@ function isTaskFilterValue(text: string): boolean | undefined {
   try {
     const values = Filters.parse(text).get('is-task');
     if (values.length !== 1) return undefined;
-    return truth.get(values[0] ?? '');
+    return booleanWords.get(values[0] ?? '');
   } catch {
     return undefined;
   }
 }
-const truth: ReadonlyMap<string, boolean> = new Map([
+const booleanWords: ReadonlyMap<string, boolean> = new Map([
   ['true', true],
   ['1', true],
   ['false', false],

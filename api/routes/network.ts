@@ -81,11 +81,13 @@ export const networkActions: Omit<ObjectActions, 'update'> = {
   async list(deps, { filters }) {
     const isWanted = networkFilter(filters);
     const known = await knownNetworks(deps);
-    // If swarm networks are wanted but the state is unreadable, throw, so that the router retries with the last known state. If there is
-    // no last known state either, only a request with a `scope` filter fails, because Compose still needs the engine's networks.
     const isIncomplete = known.lacksState && filters.exact('scope', 'swarm');
-    if (isIncomplete && (filters.has('scope') || (await deps.swarm.lastState().catch(() => false))))
-      known.requireState();
+    if (isIncomplete) {
+      // Throwing makes the router retry with the last known state. If there is none, the engine's networks are listed alone, because
+      // Compose needs them. A request with a `scope` filter asks for swarm networks explicitly, so it fails in either case.
+      const mustThrow = filters.has('scope') || (await deps.swarm.lastState().catch(() => false));
+      if (mustThrow) known.requireState();
+    }
     return okList(known.all.flatMap(shownInList).filter(isWanted), (network) => network);
   },
 
@@ -147,8 +149,9 @@ async function requestedNetwork(
     return known.get(call.id, scope);
   } catch (error) {
     if (!isNoLeader(error) || scope === 'swarm') throw error;
-    const last = await knownNetworks({ swarm: asLastKnown(swarm), engine });
-    if (!last.lacksState && last.find(call.id, scope) !== undefined) throw error;
+    const lastKnown = await knownNetworks({ swarm: asLastKnown(swarm), engine });
+    const mayExist = !lastKnown.lacksState && lastKnown.find(call.id, scope) !== undefined;
+    if (mayExist) throw error;
     warnOfLastState(call);
     throw unknownObject('network', call.id);
   }
@@ -170,11 +173,11 @@ async function inspectOfCluster(
   const first = here && (await engineNetwork(engine, here.Id));
   const others = await Promise.all(more.map(({ Id }) => engineNetwork(engine, Id)));
   const containers = [first, ...others].flatMap((one) => Object.entries(one?.Containers ?? {}));
-  const whole = first && { ...first, Containers: Object.fromEntries(containers) };
+  const withAllContainers = first && { ...first, Containers: Object.fromEntries(containers) };
   if (stored !== undefined)
-    return inspectedNetwork(stored, whole, rowsOf(await swarm.read(), id), isVerbose);
-  if (whole === undefined) throw unknownObject('network', id);
-  return standInView(whole);
+    return inspectedNetwork(stored, withAllContainers, rowsOf(await swarm.read(), id), isVerbose);
+  if (withAllContainers === undefined) throw unknownObject('network', id);
+  return standInView(withAllContainers);
 }
 
 /** Returns the rows of a network's endpoint table. If building the table fails, returns no rows, so that the network is still shown. */
@@ -190,9 +193,9 @@ async function create(deps: Deps, call: RouteCall): Promise<RouteReply | undefin
   checkContentType(call.req);
   const body = await readRequestBody(call.req);
   const fields = fieldsOfBody(body);
-  const isForCluster = isOfCluster(fields);
+  const isForCluster = requestsSwarmNetwork(fields);
   const { state, manager } = deps.swarm.local();
-  if (isForCluster && state === 'active' && !manager) throw fromWorker();
+  if (isForCluster && state === 'active' && !manager) throw workerCannotCreateError();
   if (isForCluster) {
     const spec = parseJson(body);
     return networkActions.create(deps, call.caller, { spec, apiVersion: call.version });
@@ -213,9 +216,11 @@ export async function requireFreeName(
 ): Promise<void> {
   const { all } = await knownNetworks(deps);
   // `bridge`, `host` and `none` are left to the engine and to the leader, which refuse them with their own messages.
-  const same = all.find((known) => known.name === name && known.isOfCluster !== isForCluster);
-  if (same !== undefined && !builtin.has(same.name))
-    throw new HttpError(409, `network with name ${same.name} already exists`);
+  const conflicting = all.find(
+    (known) => known.name === name && known.isOfCluster !== isForCluster,
+  );
+  if (conflicting !== undefined && !builtin.has(conflicting.name))
+    throw new HttpError(409, `network with name ${conflicting.name} already exists`);
 }
 
 /** Throws if this node's engine lacks the network named in `ConfigFrom`. Every engine needs it; Docker also checks this node's. */
@@ -225,8 +230,8 @@ async function checkConfiguration(
 ): Promise<void> {
   const name = fieldsByName(fields.get('configfrom')).get('network');
   if (typeof name !== 'string' || name === '') return;
-  const known = await engineNetworks(engine);
-  if (!known.some((network) => network.Name === name && network.ConfigOnly))
+  const networks = await engineNetworks(engine);
+  if (!networks.some((network) => network.Name === name && network.ConfigOnly))
     throw new HttpError(404, `configuration network "${name}" does not exist`);
 }
 
@@ -252,8 +257,8 @@ async function createInCluster(
   const fields = fieldsByName(given.spec);
   await requireFreeName(deps, fields.get('name'), true);
   await checkConfiguration(deps, fields);
-  const made = await deps.swarm.command('network.create', { ...given, ...caller });
-  const { id, warning = '' } = made as { readonly id: string; readonly warning?: string };
+  const created = await deps.swarm.command('network.create', { ...given, ...caller });
+  const { id, warning = '' } = created as { readonly id: string; readonly warning?: string };
   return id === '' ? 'node-local' : { status: 201, body: { Id: id, Warning: warning } };
 }
 
@@ -278,16 +283,17 @@ async function createByPlugin(
     const reply = manager ? await createInCluster(deps, caller, given) : 'node-local';
     if (reply !== 'node-local') return reply;
   } catch (error) {
+    const isPluginUnknown = error instanceof Fault && error.code === 'NotFound';
     // A network for this node alone needs no leader.
     if (isNoLeader(error)) noLeaderError = error;
-    else if (!(error instanceof Fault && error.code === 'NotFound')) throw error;
+    else if (!isPluginUnknown) throw error;
   }
-  const made = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
+  const created = (await engine.forward(raw, undefined, spec)) as { readonly Id: string };
   // The new network reveals the plugin's scope.
-  if ((await engineNetwork(engine, made.Id))?.Scope !== 'global')
-    return { status: 201, body: made };
-  await removeEngineNetwork(engine, made.Id);
-  if (!manager) throw fromWorker();
+  if ((await engineNetwork(engine, created.Id))?.Scope !== 'global')
+    return { status: 201, body: created };
+  await removeEngineNetwork(engine, created.Id);
+  if (!manager) throw workerCannotCreateError();
   if (noLeaderError !== undefined) throw noLeaderError;
   if ((await managedPlugin(engine, driver)) === undefined)
     throw new Fault(
@@ -300,7 +306,7 @@ async function createByPlugin(
   );
 }
 
-const fromWorker = (): HttpError =>
+const workerCannotCreateError = (): HttpError =>
   new HttpError(
     403,
     'Cannot create a multi-host network from a worker node. Please create the network from a manager node.',
@@ -312,7 +318,7 @@ const builtin: ReadonlySet<unknown> = new Set(['bridge', 'host', 'none']);
  * Reports whether a create request is for a swarm network. Returns false for invalid JSON, which the engine then refuses. Throws for an
  * overlay network with the scope `local`.
  */
-function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
+function requestsSwarmNetwork(fields: ReadonlyMap<string, unknown>): boolean {
   const scope = fields.get('scope');
   if (scope === 'swarm') return true;
   // A config-only network belongs to the engine, whatever its driver.
@@ -323,8 +329,8 @@ function isOfCluster(fields: ReadonlyMap<string, unknown>): boolean {
 }
 
 async function remove(deps: Deps, call: RouteCall): Promise<RouteReply | undefined> {
-  const { isOfCluster: isOurs, id } = await requestedNetwork(deps, call, await knownNetworks(deps));
-  if (isOurs) return networkActions.remove(deps, call.caller, id, deps.closing);
+  const { isOfCluster, id } = await requestedNetwork(deps, call, await knownNetworks(deps));
+  if (isOfCluster) return networkActions.remove(deps, call.caller, id, deps.closing);
   return passThrough(deps, call);
 }
 
@@ -341,8 +347,8 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
   requireAttachable([network]);
   const json = await readJson(req);
   const container = await containerIn(deps, json);
-  const former = connectedNetworkName(container, network);
-  if (former !== undefined && container.State?.Running === true)
+  const connectedName = connectedNetworkName(container, network);
+  if (connectedName !== undefined && container.State?.Running === true)
     throw new HttpError(403, `${nameOf(container)} is already attached to network ${network.name}`);
   const place = await deps.swarm.attach({
     networks: [network.id],
@@ -351,7 +357,8 @@ async function connect(deps: Deps, call: RouteCall): Promise<undefined> {
     ...ownDnsOf(container),
   });
   // A stopped container that is already on the network is disconnected first, so that it gets the new addresses.
-  if (former !== undefined) await disconnectContainer(deps.engine, container.Id, former);
+  if (connectedName !== undefined)
+    await disconnectContainer(deps.engine, container.Id, connectedName);
   const [name = network.name] = Object.keys(place.endpoints);
   // The body may set a MAC address for this network, which older API versions do not support.
   const engineVersion = isBefore(version, perNetworkMacVersion) ? perNetworkMacVersion : version;
@@ -379,15 +386,19 @@ const connectedNetworkName = (
 async function disconnect(deps: Deps, call: RouteCall): Promise<undefined> {
   const { req, id, version } = call;
   const [network] = await clusterNetworksAmong(deps, [id]);
-  const { here, more } = network ?? {};
-  const to = (word: string): RouteCall => ({
+  if (network === undefined) return passThrough(deps, call);
+  const { here, more } = network;
+  const callFor = (word: string): RouteCall => ({
     ...call,
     raw: `/v${version}/networks/${word}/disconnect`,
   });
-  if (network === undefined || more === undefined)
-    return passThrough(deps, here === undefined ? call : to(here.Id));
+  if (more === undefined) return passThrough(deps, here === undefined ? call : callFor(here.Id));
   // The network has a stand-in for each of several subnets, so the request must name the one that the container is on.
   const json = await readJson(req);
   const standInName = connectedNetworkName(await containerIn(deps, json), network) ?? network.name;
-  return passThrough(deps, to(encodeURIComponent(standInName)), Buffer.from(JSON.stringify(json)));
+  return passThrough(
+    deps,
+    callFor(encodeURIComponent(standInName)),
+    Buffer.from(JSON.stringify(json)),
+  );
 }

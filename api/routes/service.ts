@@ -69,6 +69,66 @@ export function serviceRoutes(deps: Deps): Routes {
   };
 }
 
+/** The actions on services, which the routes above share with the operations of bus clients. */
+export const serviceActions: ObjectActions = {
+  async list({ swarm }, request) {
+    const { filters, withStatus = false } = request;
+    const view = await swarm.read();
+    filters.allow('id', 'label', 'mode', 'name', 'runtime');
+    const found = [...view.list('service')].filter(
+      (service) =>
+        filters.prefix('id', service.id) &&
+        filters.prefix('name', readServiceSpec(service.spec).Name) &&
+        filters.labels('label', readServiceSpec(service.spec).Labels) &&
+        filters.exact('mode', modeOf(service)) &&
+        filters.runtime(readServiceSpec(service.spec).TaskTemplate),
+    );
+    return okObjects(found, request, (service) => listItem(view, service, withStatus));
+  },
+
+  async show({ swarm }, word, { withDefaults = false, withStatus = true } = {}) {
+    const view = await swarm.read();
+    const service = getService(view, word);
+    const reasons = reasonsOr(() => serviceReasons(view, service.id, Date.now()));
+    const shown = explainedService(serviceView(service, withDefaults, view), reasons);
+    const images = localImagesView(service);
+    return ok({ ...shown, ...images, ...(withStatus && statusOf(view, service)) });
+  },
+
+  async create(deps, caller, given) {
+    checkServiceBody(given.spec);
+    const spec = await withResolvedNetworks(deps, given.spec);
+    const { warnings, ...images } = await resolveSpecImages(deps, spec);
+    const body = { ...given, ...images, spec, ...caller };
+    const result = await deps.swarm.command('service.create', body);
+    const { id } = result as { readonly id: string };
+    return { status: 201, body: { ID: id, Warnings: warningsOf(result, warnings) } };
+  },
+
+  async update(deps, caller, given) {
+    checkServiceBody(given.spec);
+    const spec = await withResolvedNetworks(deps, given.spec);
+    const view = await deps.swarm.read();
+    const service = findService(view, given.id);
+    if (service === undefined) {
+      // Docker checks the spec before it looks for the service.
+      convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
+      throw unknownObject('service', given.id);
+    }
+    // `docker service update` sets `registryAuthFrom`, and `docker stack deploy` does not.
+    const isDeploy = !given.registryAuthFrom;
+    const { warnings, ...found } = await withImages(deps, spec, service, { isDeploy });
+    const body = { ...given, ...found, id: service.id, ...caller };
+    const result = await deps.swarm.command('service.update', body);
+    return ok({ Warnings: warningsOf(result, warnings) });
+  },
+
+  async remove({ swarm }, caller, word) {
+    const { id } = getService(await swarm.read(), word);
+    return okOrWarnings(await swarm.command('service.remove', { id, ...caller }));
+  },
+};
+
 /** Returns the registry credential that the request carries, if any. */
 const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
   const auth = req.headers['x-registry-auth'];
@@ -116,20 +176,23 @@ export async function withImages(
   deps: Deps,
   spec: unknown,
   service: Service | undefined,
-  isDeploy: boolean,
+  { isDeploy }: { readonly isDeploy: boolean },
 ): Promise<{ spec: unknown; images?: readonly LocalImage[]; warnings: readonly string[] }> {
   const { warnings = [], ...images } = await resolveSpecImages(deps, spec, service?.spec);
   const image = service?.spec.TaskTemplate.ContainerSpec.Image;
   // Only with a registry login is the tag known to mean the registry's image. Without one, it may mean a local build.
   const mayKeepDigest = isDeploy && image && loginFor(await deps.swarm.read(), image);
-  const kept = mayKeepDigest ? withPreservedDigest(spec, service?.spec) : undefined;
-  return kept
-    ? { spec: kept.spec, warnings: [...warnings, kept.warning] }
-    : { ...images, spec, warnings };
+  const preserved = mayKeepDigest ? withPreservedDigest(spec, service?.spec) : undefined;
+  if (!preserved) return { ...images, spec, warnings };
+  return { spec: preserved.spec, warnings: [...warnings, preserved.warning] };
 }
 
-function warningsOf(result: unknown, own: readonly string[] = []): readonly string[] | null {
-  const all = [...own, ...listIn<string>(fieldsOrNone(result)['warnings'])];
+/** Returns the API's warnings followed by those in a command's result. Docker sends null if there are none. */
+function warningsOf(
+  result: unknown,
+  apiWarnings: readonly string[] = [],
+): readonly string[] | null {
+  const all = [...apiWarnings, ...listIn<string>(fieldsOrNone(result)['warnings'])];
   return all.length > 0 ? all : null;
 }
 
@@ -143,67 +206,9 @@ const listItemCache = new WeakMap<Service, { readonly counts: string; readonly i
 function listItem(view: View, service: Service, withStatus: boolean): object {
   const status = withStatus ? statusOf(view, service) : undefined;
   const counts = Object.values(status?.ServiceStatus ?? {}).join();
-  const known = listItemCache.get(service);
-  if (known?.counts === counts) return known.item;
+  const cached = listItemCache.get(service);
+  if (cached?.counts === counts) return cached.item;
   const item = Object.freeze({ ...serviceView(service, false, view), ...status });
   listItemCache.set(service, { counts, item });
   return item;
 }
-
-export const serviceActions: ObjectActions = {
-  async list({ swarm }, request) {
-    const { filters, withStatus = false } = request;
-    const view = await swarm.read();
-    filters.allow('id', 'label', 'mode', 'name', 'runtime');
-    const found = [...view.list('service')].filter(
-      (service) =>
-        filters.prefix('id', service.id) &&
-        filters.prefix('name', readServiceSpec(service.spec).Name) &&
-        filters.labels('label', readServiceSpec(service.spec).Labels) &&
-        filters.exact('mode', modeOf(service)) &&
-        filters.runtime(readServiceSpec(service.spec).TaskTemplate),
-    );
-    return okObjects(found, request, (service) => listItem(view, service, withStatus));
-  },
-
-  async show({ swarm }, word, { withDefaults = false, withStatus = true } = {}) {
-    const view = await swarm.read();
-    const service = getService(view, word);
-    const reasons = reasonsOr(() => serviceReasons(view, service.id, Date.now()));
-    const shown = explainedService(serviceView(service, withDefaults, view), reasons);
-    const images = localImagesView(service);
-    return ok({ ...shown, ...images, ...(withStatus && statusOf(view, service)) });
-  },
-
-  async create(deps, caller, given) {
-    checkServiceBody(given.spec);
-    const spec = await withResolvedNetworks(deps, given.spec);
-    const { warnings, ...images } = await resolveSpecImages(deps, spec);
-    const body = { ...given, ...images, spec, ...caller };
-    const made = await deps.swarm.command('service.create', body);
-    const { id } = made as { readonly id: string };
-    return { status: 201, body: { ID: id, Warnings: warningsOf(made, warnings) } };
-  },
-
-  async update(deps, caller, given) {
-    checkServiceBody(given.spec);
-    const spec = await withResolvedNetworks(deps, given.spec);
-    const view = await deps.swarm.read();
-    const service = findService(view, given.id);
-    if (service === undefined) {
-      // Docker checks the spec before it looks for the service.
-      convertServiceSpec(spec, { apiVersion: given.apiVersion, newName: () => 'unnamed' });
-      throw unknownObject('service', given.id);
-    }
-    // `docker service update` sets `registryAuthFrom`, and `docker stack deploy` does not
-    const { warnings, ...found } = await withImages(deps, spec, service, !given.registryAuthFrom);
-    const body = { ...given, ...found, id: service.id, ...caller };
-    const result = await deps.swarm.command('service.update', body);
-    return ok({ Warnings: warningsOf(result, warnings) });
-  },
-
-  async remove({ swarm }, caller, word) {
-    const { id } = getService(await swarm.read(), word);
-    return okOrWarnings(await swarm.command('service.remove', { id, ...caller }));
-  },
-};

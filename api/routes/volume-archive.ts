@@ -43,43 +43,57 @@ async function exportArchive({ swarm }: Deps, { id, query, res }: RouteCall): Pr
   await pipeline(tunnel.incoming, res).finally(() => tunnel.close());
 }
 
-/** Streams an uploaded archive to the target node, and responds once it is sent. The volume's transfer record has the result. */
+/**
+ * Streams an uploaded archive to the target node. The steps:
+ * 1. The leader adds a transfer to the volume's record, which the state calls its `home`.
+ * 2. This function polls until the target accepts a tunnel for the data, or until the transfer has ended.
+ * 3. It sends the archive through the tunnel and responds. The client reads the transfer's result from the volume's record.
+ */
 async function importArchive(
   { swarm, closing }: Deps,
   { id, query, req, caller }: RouteCall,
 ): Promise<RouteReply> {
   const view = await swarm.read();
-  const [node, to] = ['node', 'to'].map((name) => nodeOfVolume(view, id, query.get(name)));
+  const node = nodeOfVolume(view, id, query.get('node'));
+  const to = nodeOfVolume(view, id, query.get('to'));
+  const overwrite = query.get('overwrite') === 'true';
   // `implicit` marks an import that a deploy makes on its own, as opposed to one that a user has requested.
-  const [overwrite, implicit] = ['overwrite', 'implicit'].map((name) => query.get(name) === 'true');
+  const implicit = query.get('implicit') === 'true';
   const body = { id, node, to, overwrite, implicit, ...withoutIdempotencyKey(caller) };
-  // The leader begins a transfer in the volume's record (`home`). The loop polls until the target accepts the data or the transfer ends.
   const result = (await swarm.command('home.import', body)) as { readonly id: string };
   for (; !closing.aborted; await pause(systemClock, 100, closing)) {
     const { transfer } = requireHome(await swarm.read(), id);
     if (transfer?.id !== result.id) break;
-    // the target refuses until its job has begun
-    const tunnel =
-      transfer.step === 'copy' &&
-      (await swarm.tunnel(transfer.to, { volume: id, use: 'import' }).catch(() => undefined));
+    if (transfer.step !== 'copy') continue;
+    // The target refuses the tunnel until its part of the transfer has begun.
+    const tunnel = await swarm
+      .tunnel(transfer.to, { volume: id, use: 'import' })
+      .catch(() => undefined);
     if (!tunnel) continue;
     req.socket.once('close', () => tunnel.close());
     const sent = new AbortController();
-    // A target that has lost power does not close the tunnel, so the upload also stops when the transfer is no longer in the record.
-    const untilTransferEnds = async (): Promise<void> => {
-      while (
-        !sent.signal.aborted &&
-        (await swarm.read()).get('home', id)?.transfer?.id === result.id
-      )
-        await pause(systemClock, 500, sent.signal);
-    };
+    // A target that has lost power does not close the tunnel, so the upload also stops when the transfer ends.
     await Promise.race([
       Promise.allSettled([sendAll(req, tunnel)]),
-      untilTransferEnds().catch(() => aborted(sent.signal)),
+      untilTransferEnds(swarm, id, result.id, sent.signal).catch(() => aborted(sent.signal)),
     ]);
     sent.abort();
     tunnel.close();
     break;
   }
   return ok(responseOf(result));
+}
+
+/** Polls until the transfer is no longer in the volume's record, or until `scope` aborts. */
+async function untilTransferEnds(
+  swarm: Deps['swarm'],
+  volume: string,
+  transferId: string,
+  scope: AbortSignal,
+): Promise<void> {
+  while (!scope.aborted) {
+    const view = await swarm.read();
+    if (view.get('home', volume)?.transfer?.id !== transferId) return;
+    await pause(systemClock, 500, scope);
+  }
 }

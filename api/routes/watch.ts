@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Fault } from '../../domain/common/errors.ts';
 import { limits } from '../../domain/common/limits.ts';
+import type { RecordPlace } from '../../domain/common/record-place.ts';
 import type { View } from '../../domain/store/view.ts';
 import { systemClock } from '../../lib/clock.ts';
 import { readJson } from '../http/body.ts';
@@ -27,7 +28,7 @@ const previewPauseFactor = 4;
 /** Returns natswarm's own routes for what the dashboard needs beyond Docker's API. */
 export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
   const { swarm, turns, wallNow } = deps;
-  const onCopy = copyWork(deps);
+  const runPaced = pacedRunner(deps);
   const feed = feedOf(deps, metrics);
   return {
     'GET /natswarm/watch': (call) => watch(deps, feed, call),
@@ -38,10 +39,12 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
     // Reconstructs the state at an earlier time from the event history.
     'GET /natswarm/past': (call) => {
       const at = wholeNumber('at', call.query.get('at'));
-      return onCopy(call, async (view, rest) => {
+      return runPaced(call, async (view, yieldCpu) => {
         const times = { at, now: wallNow() };
-        const histories = await historiesAround(at, (query) => rest().then(() => readPast(query)));
-        return stateAt(view, histories, times, rest);
+        const histories = await historiesAround(at, (query) =>
+          yieldCpu().then(() => readPast(query)),
+        );
+        return stateAt(view, histories, times, yieldCpu);
       });
     },
     'GET /natswarm/tasks/{id}/why': async ({ id }) => {
@@ -53,8 +56,13 @@ export function watchRoutes(deps: Deps, metrics?: MetricsPorts): Routes {
     // Shows what a command would do, by running it on a copy of the state.
     'POST /natswarm/preview': async (call) => {
       const { command, body } = fieldsOrNone(await readJson(call.req));
-      return onCopy(call, (view, rest) => {
-        const ports = { now: wallNow(), random: Math.random, realUse: swarm.realUse(), rest };
+      return runPaced(call, (view, yieldCpu) => {
+        const ports = {
+          now: wallNow(),
+          random: Math.random,
+          realUse: swarm.realUse(),
+          rest: yieldCpu,
+        };
         return rehearse(view, textOf(command), body, ports);
       });
     },
@@ -67,31 +75,34 @@ async function readPast(query: PastEventsQuery): Promise<PastPage> {
   return page;
 }
 
-/** A computation on the state. It awaits `rest` regularly, which yields the CPU, and throws if the client has disconnected. */
-type Work = (view: View, rest: () => Promise<void>) => Promise<object>;
+/** A computation on the state. It awaits `yieldCpu` regularly, which yields the CPU, and throws if the client has disconnected. */
+type Work = (view: View, yieldCpu: () => Promise<void>) => Promise<object>;
 
 /** Returns a function that runs previews and past-state reconstructions. It limits how many run at once, and paces their CPU use. */
-function copyWork({ swarm, closing }: Deps): (call: RouteCall, work: Work) => ReturnType<Handler> {
+function pacedRunner({
+  swarm,
+  closing,
+}: Deps): (call: RouteCall, work: Work) => ReturnType<Handler> {
   const turns = new Turns(previewPauseFactor);
-  let open = 0;
+  let running = 0;
   return async ({ res }, work) => {
     const view = await swarm.read();
-    if (open >= limits.previewsMax)
+    if (running >= limits.previewsMax)
       throw new HttpError(
         429,
         `${limits.previewsMax} previews or past states are already in progress; try again`,
       );
-    open += 1;
+    running += 1;
     const scope = disconnectSignal(res, closing);
-    const rest = async (): Promise<void> => {
+    const yieldCpu = async (): Promise<void> => {
       await turns.next(scope);
       if (scope.aborted) throw new HttpError(499, 'the client hung up');
     };
     try {
-      await rest();
-      return ok(await work(view, rest));
+      await yieldCpu();
+      return ok(await work(view, yieldCpu));
     } finally {
-      open -= 1;
+      running -= 1;
     }
   };
 }
@@ -128,7 +139,10 @@ async function watch(
   res.on('drain', () => lag.end());
   const write = (lines: string): void => {
     readers.write(res, lines);
-    if (res.destroyed || !res.writableNeedDrain || !lag.isTooLong()) return;
+    const isBehind = !res.destroyed && res.writableNeedDrain;
+    if (!isBehind) return;
+    // The first call after the client falls behind starts the timing.
+    if (!lag.isTooLong()) return;
     log('client_cut_off', { path: call.raw });
     res.destroy();
   };
@@ -152,16 +166,20 @@ function placeIn({ query }: RouteCall): Place | undefined {
 
 /** Parses a query for past events. `only=service,task.failed` selects whole kinds, or single actions of a kind. */
 function pastQueryOf({ query }: RouteCall): PastEventsQuery {
-  const [after, part] = query.get('after').split('.', 2);
   const only = new Set(query.get('only').split(',').filter(Boolean));
+  const since = wholeNumber('since', query.get('since') || '0');
+  const after = recordPlaceIn(query.get('after'));
   return {
-    since: wholeNumber('since', query.get('since') || '0'),
-    ...(after && {
-      after: {
-        after: wholeNumber('after', after),
-        ...(part && { part: wholeNumber('after', part) }),
-      },
-    }),
+    since,
+    ...(after && { after }),
     isWanted: (kind, action) => only.size === 0 || only.has(kind) || only.has(`${kind}.${action}`),
   };
+}
+
+/** Parses a position in the state log: a record's `INDEX`, or `INDEX.PART` for one of its changes. Returns undefined for ''. */
+function recordPlaceIn(text: string): RecordPlace | undefined {
+  const [index, part] = text.split('.', 2);
+  if (!index) return undefined;
+  const after = wholeNumber('after', index);
+  return part ? { after, part: wholeNumber('after', part) } : { after };
 }
