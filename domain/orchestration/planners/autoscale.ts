@@ -1,3 +1,8 @@
+// Autoscaling. The leader samples a service's load at a fixed interval, and three steps lead from the samples to a replica count:
+//
+// 1. `demandOf` turns one sample into a "demand": the number of tasks that would have met the service's targets.
+// 2. `replicasFor` derives a count from the recent demands. A service grows after 30 s of higher demand, and shrinks after 5 min of lower.
+// 3. `planScale` changes the service, unless something forbids that, such as a running update.
 import type { Service } from '../../model/objects.ts';
 import type { Measure, ScaleRule, ScaleTarget } from '../../spec/labels/scale.ts';
 import { scaleRuleOf } from '../../spec/labels/scale.ts';
@@ -77,7 +82,8 @@ export function demandOf(
   // A target whose metric is unknown may need any number of tasks.
   const hasAllMetrics = demands.length === targets.length;
   const most = hasAllMetrics ? Math.max(...demands.map((demand) => demand.most)) : Infinity;
-  return { ...others.reduce((a, b) => (b.least > a.least ? b : a), first), most };
+  const highest = others.reduce((a, b) => (b.least > a.least ? b : a), first);
+  return { ...highest, most };
 }
 
 /**
@@ -93,19 +99,20 @@ function demandBy(
   const { measure, reserved, share, isOfService = false } = target;
   if (measure === 'connections')
     return connections && demandByConnections(target, connections, usages.length, at);
-  const known = usages.flatMap((usage) => usage?.[measure] ?? []);
-  if (known.length === 0) return undefined;
-  const sum = known.reduce((total, value) => total + value, 0) / reserved;
+  const reported = usages.flatMap((usage) => usage?.[measure] ?? []);
+  if (reported.length === 0) return undefined;
+  const sum = reported.reduce((total, value) => total + value, 0) / reserved;
   // For a metric of the whole service, every node has queried the same value, so the values are averaged.
-  const total = isOfService ? sum / known.length : sum;
-  const tasks = total / share;
+  const total = isOfService ? sum / reported.length : sum;
+  const tasksNeeded = total / share;
+  // Each task that has not reported may be at its target, and so may be needed too.
+  const tasksNeededMax = isOfService ? tasksNeeded : tasksNeeded + usages.length - reported.length;
   return {
     at,
-    least: Math.ceil(tasks / tolerance),
-    // tasks that have not reported may be at their target
-    most: Math.ceil(isOfService ? tasks : tasks + usages.length - known.length),
+    least: Math.ceil(tasksNeeded / tolerance),
+    most: Math.ceil(tasksNeededMax),
     target,
-    used: total / (isOfService ? usages.length : known.length),
+    used: total / (isOfService ? usages.length : reported.length),
   };
 }
 
@@ -197,11 +204,13 @@ export function planLoadError(
   const service = view.service(id);
   if (service === undefined || errors === undefined) return [];
   const loadError = errors.length < loadErrorsMin ? undefined : errors.at(-1);
-  // A few errors decide nothing yet. Only a switch between available and unavailable is stored, not each new error text.
-  const isSettled = errors.length === 0 || loadError !== undefined;
-  return !isSettled || (service.loadError === undefined) === (loadError === undefined)
-    ? []
-    : [{ op: 'patch', kind: 'service', id, fields: { loadError } }];
+  const isUnavailable = loadError !== undefined;
+  // A few errors decide nothing yet.
+  if (errors.length > 0 && !isUnavailable) return [];
+  // Only a switch between available and unavailable is stored, not each new error text.
+  const wasUnavailable = service.loadError !== undefined;
+  if (wasUnavailable === isUnavailable) return [];
+  return [{ op: 'patch', kind: 'service', id, fields: { loadError } }];
 }
 
 function areAllReplicasRunning(view: View, service: Service): boolean {

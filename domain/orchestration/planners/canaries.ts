@@ -20,6 +20,41 @@ import { hasFailedForGood, nodeWaitOf, ranAt } from './update-steps.ts';
 // A slot is one replica with its successive tasks. A service is "gated" until its update has passed the gates, and a "dirty" task is
 // outdated. The `builder` collects the plan: `note` records why something waits, and `wake` requests another plan at a given time.
 
+/**
+ * Returns the `outdated` slots that may be updated now.
+ * - Without gates to pass, all outdated slots. While a gated update is not running, no slots.
+ * - While canaries are missing, enough slots to become the canaries.
+ * - While there is no canary to test, or the canaries' wait or the URL check has not passed, no slots.
+ * - Afterwards all outdated slots. The plan then also records that the gates have passed.
+ */
+export function canariesFirst(
+  builder: ServicePlanBuilder,
+  outdated: readonly Slot[],
+): readonly Slot[] {
+  const { service } = builder;
+  const { updateProgress: progress } = service;
+  if (progress === undefined || !isGated(service)) return outdated;
+  if (!isActive(service)) return [];
+  const count = canaryCountOf(service);
+  if (count > 0) {
+    const canaries = canarySlots(builder);
+    if (canaries.length < count && outdated.length > 0)
+      return outdated.slice(0, count - canaries.length);
+    if (canaries.length === 0 && progress.stableVersion !== undefined) {
+      awaitCanary(builder, progress);
+      return [];
+    }
+    if (canaries.length > 0) {
+      // This is the number of tasks that is reported to the user as waiting.
+      const waitingCount = Math.max(1, outdated.length);
+      if (!haveCanariesPassed(builder, canaries, waitingCount)) return [];
+      if (!advanceUpdateCheck(builder, waitingCount)) return [];
+    }
+  }
+  builder.patchService({ updateProgress: { ...progress, hasPassed: true } });
+  return outdated;
+}
+
 /** Returns how many slots may run the new spec before the gates have passed. */
 function canaryCountOf({ spec, updateProgress }: Service): number {
   const canary = canaryOf(spec.Labels);
@@ -51,15 +86,19 @@ const canarySlots = (builder: ServicePlanBuilder): readonly Slot[] =>
 export function heldTemplate(builder: ServicePlanBuilder, slot: Slot): Template | undefined {
   const { service } = builder;
   if (!isGated(service)) return undefined;
+  const getsPresentSpec = mayBeCanary(builder, slot) && !isUnprepared(builder);
+  return getsPresentSpec ? undefined : stableTemplateOf(service);
+}
+
+/** Reports whether the slot's next task may be a canary without exceeding their number. */
+function mayBeCanary(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const { service } = builder;
   const canaries = canarySlots(builder);
   const count = canaryCountOf(service);
-  // While this slot's node was down, another slot may have become the canary in its place.
-  // So a slot whose canary is gone gets a new one only if that does not exceed the number of canaries.
-  const keepsPlace = canaryIn(builder, slot) !== undefined || canaries.length <= Math.max(1, count);
-  const hasPlace = canaries.includes(slot)
-    ? keepsPlace
-    : !isPaused(service) && canaries.length < count;
-  return hasPlace && !isUnprepared(builder) ? undefined : stableTemplateOf(service);
+  if (!canaries.includes(slot)) return !isPaused(service) && canaries.length < count;
+  if (canaryIn(builder, slot) !== undefined) return true;
+  // This slot's canary is gone. While its node was down, another slot may have become the canary in its place.
+  return canaries.length <= Math.max(1, count);
 }
 
 /** Puts all canaries under the update's monitor, also those that a restart, scaling or an earlier update created. */
@@ -74,56 +113,25 @@ export function monitorCanaries(builder: ServicePlanBuilder): void {
 }
 
 /**
- * Returns the `outdated` slots that may be updated now.
- * - Without gates to pass, all outdated slots. While a gated update is not running, no slots.
- * - While canaries are missing, enough slots to become the canaries.
- * - While there is no canary to test, or the canaries' wait or the URL check has not passed, no slots.
- * - Afterwards all outdated slots. The plan then also records that the gates have passed.
- */
-export function canariesFirst(
-  builder: ServicePlanBuilder,
-  outdated: readonly Slot[],
-): readonly Slot[] {
-  const { service } = builder;
-  const { updateProgress: progress } = service;
-  if (progress === undefined || !isGated(service)) return outdated;
-  if (!isActive(service)) return [];
-  const count = canaryCountOf(service);
-  if (count > 0) {
-    const canaries = canarySlots(builder);
-    if (canaries.length < count && outdated.length > 0)
-      return outdated.slice(0, count - canaries.length);
-    if (canaries.length === 0 && progress.stableVersion !== undefined) {
-      awaitCanary(builder, progress);
-      return [];
-    }
-    // This is the number of tasks that is reported to the user as waiting.
-    const waitingCount = Math.max(1, outdated.length);
-    if (
-      canaries.length > 0 &&
-      !(
-        haveCanariesPassed(builder, canaries, waitingCount) &&
-        advanceUpdateCheck(builder, waitingCount)
-      )
-    )
-      return [];
-  }
-  builder.patchService({ updateProgress: { ...progress, hasPassed: true } });
-  return outdated;
-}
-
-/**
  * Holds an update that has no canary to test. If the service has no tasks, the update is reset, and begins again once tasks exist. If the
  * tasks wait for their node, the update stays active, because after a reset the update would begin again in every plan.
  */
 function awaitCanary(builder: ServicePlanBuilder, progress: UpdateProgress): void {
-  const { check: _, ...rest } = progress;
-  const tasks = [...builder.slots.values()].flatMap(wantedOf);
-  const [wait] = tasks.flatMap(
-    (task) => (builder.isDirty(task) && nodeWaitOf(builder, task)) || [],
-  );
-  if (wait) builder.note(wait);
-  else builder.patchService({ updateStatus: undefined, updateProgress: { ...rest, total: 0 } });
+  const [nodeWait] = [...builder.slots.values()]
+    .flatMap(wantedOf)
+    .filter((task) => builder.isDirty(task))
+    .flatMap((task) => nodeWaitOf(builder, task) ?? []);
+  if (nodeWait) return builder.note(nodeWait);
+  const { check: _, ...withoutCheck } = progress;
+  builder.patchService({ updateStatus: undefined, updateProgress: { ...withoutCheck, total: 0 } });
+}
+
+/** Returns since when the slot's canary has been running and healthy without interruption, ms, or undefined if it is not. */
+function canaryHealthySince(builder: ServicePlanBuilder, slot: Slot): number | undefined {
+  const task = canaryIn(builder, slot);
+  if (task === undefined || !builder.mayStillRun(task)) return undefined;
+  if (!takesClients(builder.nodeOf(task)) || isUnhealthy(task)) return undefined;
+  return task.recoveredAt ?? ranAt(task);
 }
 
 /** Reports whether every canary has run without interruption for the configured wait. If not, it notes the reason in the plan. */
@@ -137,11 +145,9 @@ function haveCanariesPassed(
   const waitMs = canary === undefined ? 0 : (canary.waitMs ?? rolloutOf(service).monitorMs);
   let until = 0;
   for (const slot of canaries) {
-    const task = canaryIn(builder, slot);
-    const isUnderTest = task && builder.mayStillRun(task) && takesClients(builder.nodeOf(task));
-    // The wait restarts when a canary recovers. While a canary is not running and healthy, the wait has no end.
-    const since = isUnderTest && !isUnhealthy(task) ? (task.recoveredAt ?? ranAt(task)) : undefined;
-    until = Math.max(until, (since ?? Number.POSITIVE_INFINITY) + waitMs);
+    // While a canary is not running and healthy, the wait has no end.
+    const healthySince = canaryHealthySince(builder, slot) ?? Number.POSITIVE_INFINITY;
+    until = Math.max(until, healthySince + waitMs);
   }
   if (until <= now) return true;
   builder.wake(until);

@@ -1,3 +1,5 @@
+// Moves tasks off a drained node without downtime. Normally a drain stops a task and then replaces it. If its service updates with
+// start-first, the task keeps running instead, and an update with an unchanged spec replaces it on another node.
 import { isLostWith } from '../../model/node-state.ts';
 import { limits } from '../../common/limits.ts';
 import { endedItself } from '../../model/task-phase.ts';
@@ -40,17 +42,13 @@ export function staysUntilReplaced(builder: ServicePlanBuilder, task: Task): boo
 /** Reports whether a start-first update can replace the service's tasks. One that is paused, or waits for a gate or its window, cannot. */
 function mayReplaceFirst(builder: ServicePlanBuilder): boolean {
   const { view, service } = builder;
-  return (
-    !isGlobal(service) &&
-    !isJob(service) &&
-    // a running rollback has its own order
-    (isActive(service)
-      ? startsFirst(view, service)
-      : service.spec.UpdateConfig?.Order === 'start-first' && mayOverlap(view, service)) &&
-    !isPaused(service) &&
-    !isGated(service) &&
-    !awaitsUpdateWindow(builder)
-  );
+  if (isGlobal(service) || isJob(service)) return false;
+  // The running update decides the order, because it may be a rollback, which has its own settings.
+  const isStartFirst = isActive(service)
+    ? startsFirst(view, service)
+    : service.spec.UpdateConfig?.Order === 'start-first' && mayOverlap(view, service);
+  if (!isStartFirst || isPaused(service) || isGated(service)) return false;
+  return !awaitsUpdateWindow(builder);
 }
 
 /** Reports whether the running update is waiting for its update window. */
@@ -58,23 +56,20 @@ function awaitsUpdateWindow(builder: ServicePlanBuilder): boolean {
   const { service, now } = builder;
   if (!isActive(service) || isRollback(service) || isWindowOpen(service, builder.wallNow))
     return false;
-  // right after an update begins, the reconciler `schedules` has not computed its window yet
-  const knownAt = (service.updateStatus?.startedAt ?? 0) + limits.windowKnownMs;
-  if (service.updateWindow !== undefined || knownAt <= now) return true;
-  builder.wake(knownAt);
+  // Right after an update begins, the leader has not computed its window yet. The window counts as open until it should be known.
+  const windowDueAt = (service.updateStatus?.startedAt ?? 0) + limits.windowKnownMs;
+  if (service.updateWindow !== undefined || windowDueAt <= now) return true;
+  builder.wake(windowDueAt);
   return false;
 }
 
 /** Reports whether a replacement with the present spec has already failed, which means that another one would fail as well. */
-const hasFailedSuccessor = ({ service, slots }: ServicePlanBuilder, task: Task): boolean =>
-  slots
-    .get(task.slot)
-    ?.tasks.some(
-      (other) =>
-        other.specVersion === service.specVersion &&
-        other.meta.createdAt > task.meta.createdAt &&
-        endedItself(other),
-    ) === true;
+function hasFailedSuccessor({ service, slots }: ServicePlanBuilder, task: Task): boolean {
+  const isSuccessor = ({ specVersion, meta }: Task): boolean =>
+    specVersion === service.specVersion && meta.createdAt > task.meta.createdAt;
+  const tasksOfSlot = slots.get(task.slot)?.tasks ?? [];
+  return tasksOfSlot.some((other) => isSuccessor(other) && endedItself(other));
+}
 
 /** Starts an update that replaces the tasks which still run on drained nodes, unless an update is running. */
 export function moveFromDrained(builder: ServicePlanBuilder, slots: readonly Slot[]): void {

@@ -4,6 +4,8 @@
  * - of a scheduled job, the last one that failed;
  * - of any other service, the first failure of the latest restart loop.
  *
+ * A "series" is a slot's successive exits with no recovery between them. A restart loop is a series with more than one exit.
+ *
  * A task is kept only at the moment when its service's plan deletes it, and that plan is otherwise unchanged.
  */
 import { limits } from '../../common/limits.ts';
@@ -85,14 +87,17 @@ function candidatesOf(view: View, service: Service, deleted: ReadonlySet<string>
   const firstFailures = failed.filter((task) => isDeleted(task) && isFirstFailure(task));
   // A job's single failure counts too, because a rerun deletes it after a successful retry.
   if (firstFailures.length === 0 || isJob(service)) return firstFailures;
-  // A first failure began a restart loop only if the slot's next exit continues its series.
-  const repeated = new Set(
-    [...slotsOf(service, tasks.filter(endedItself)).values()].flatMap(({ tasks: ended }) =>
-      ended.filter((_, i) => seriesOf(ended[i + 1]).length > 1),
-    ),
-  );
+  const slots = slotsOf(service, tasks.filter(endedItself));
+  const repeated = new Set([...slots.values()].flatMap((slot) => followedInSeries(slot.tasks)));
   return firstFailures.filter((task) => repeated.has(task));
 }
+
+/** Returns those of a slot's exited tasks whose series the next exit continues. Only such a task can have begun a restart loop. */
+const followedInSeries = (exitedTasks: readonly Task[]): readonly Task[] =>
+  exitedTasks.filter((_, i) => {
+    const successor = exitedTasks[i + 1];
+    return seriesOf(successor).length > 1;
+  });
 
 /** Returns the last exits of a task's slot since it last recovered, ending with the task's own. */
 function seriesOf(task: Task | undefined): NonNullable<Task['exits']> {

@@ -10,12 +10,13 @@ export const lastFailure = (tasks: readonly Task[]): Task | undefined =>
 const isStartError = (code: number): boolean => code >= 126 && code <= 128;
 
 function exitText(task: Task, exit: Omit<TaskExit, 'ranMs'>, error: string | undefined): string {
-  const [name, { state, reason, exitCode: code = 0 }] = [taskName(task), exit];
+  const name = taskName(task);
+  const { state, reason, exitCode: code = 0 } = exit;
   if (reason === 'unhealthy') return `${name} failed its health check`;
   if (reason === 'out-of-memory') return `${name} ran out of memory`;
   if (state === 'complete') return `${name} exited with code 0`;
-  if (code === 0 || (isStartError(code) && error && task.runningAt === undefined))
-    return `${name} failed${error ? `: ${error}` : ''}`;
+  const hasFailedToStart = isStartError(code) && error && task.runningAt === undefined;
+  if (code === 0 || hasFailedToStart) return `${name} failed${error ? `: ${error}` : ''}`;
   // Code 137 is SIGKILL. It may be the OOM killer's, because statuses that earlier versions have stored have no `reason`.
   const isKilled = code === 137 && (task.spec.Resources?.Limits?.MemoryBytes ?? 0) > 0;
   const hint = isKilled ? ', possibly because it exceeded its memory limit' : '';
@@ -30,7 +31,8 @@ export function failureText(task: Task): string {
 
 /** Describes the slot's last exit, even if its task has been pruned from the history. Returns undefined if there was none. */
 export function lastExitText(slot: Slot): string | undefined {
-  const [current, exit] = [currentIn(slot), exitsIn(slot).at(-1)];
+  const current = currentIn(slot);
+  const exit = exitsIn(slot).at(-1);
   if (current === undefined || exit === undefined) return undefined;
   const task = slot.tasks.findLast(
     ({ status, meta }) => status.state === exit.state && meta.createdAt <= exit.at,
@@ -41,5 +43,6 @@ export function lastExitText(slot: Slot): string | undefined {
 /** Returns how many of the slot's tasks with the present spec have exited. */
 export function exitCount(slot: Slot): number {
   const { restarts = 0, status } = currentIn(slot) ?? {};
-  return Math.max(exitsIn(slot).length, restarts + (status && isFailure(status.state) ? 1 : 0));
+  const hasCurrentFailed = status !== undefined && isFailure(status.state);
+  return Math.max(exitsIn(slot).length, restarts + (hasCurrentFailed ? 1 : 0));
 }

@@ -52,35 +52,38 @@ const isRollingOut = (service: Service): boolean =>
   (isActive(service) || isPaused(service));
 
 /**
- * Returns the service fields that an update to `spec` sets.
- * - Normally, the present spec becomes `previousSpec`.
- * - The old `previousSpec` stays if the present spec has not passed its gates, or if the update only continues a rollout (not a rollback).
- * - The gates count as passed if the update only continues a rollout, or returns to the previous spec.
+ * Returns the service fields that an update to `spec` sets: the two specs, and the progress through the gates.
+ *
+ * Normally, the present spec becomes `previousSpec`. But suppose that v1 runs, v2 is in its canary phase, and v3 is deployed. Then v1
+ * remains `previousSpec`, because v2 has not passed its gates.
  */
 export function updatedTo(service: Service, spec: ServiceSpec) {
   const { updateProgress: progress } = service;
-  const isSame = isSameVersion(spec, service.spec);
+  const hasSameTasks = isSameVersion(spec, service.spec);
   // The same tasks are deployed again after their gates have passed, for example by a repeated deploy during the rollout.
   const continuesRollout =
-    isSame && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
-  const retainedPrevious =
-    isGated(service) || (continuesRollout && !isRollback(service))
-      ? service.previousSpec
-      : undefined;
+    hasSameTasks && !isGated(service) && (isRollingOut(service) || progress?.hasPassed === true);
+
+  const keepsPreviousSpec = isGated(service) || (continuesRollout && !isRollback(service));
+  const retainedPrevious = keepsPreviousSpec ? service.previousSpec : undefined;
   const previousSpec = retainedPrevious
     ? withNewerAuth(retainedPrevious, service.spec)
     : service.spec;
   const fields = { spec, previousSpec, updateStatus: undefined };
-  // There is nothing to track without gates, or if the tasks stay the same and no rollout is unfinished.
-  if (!hasGates(spec) || (isSame && !continuesRollout && retainedPrevious === undefined))
-    return { ...fields, updateProgress: undefined };
-  const isReturn = !isSame && isSameVersion(spec, fields.previousSpec);
+
+  const hasNothingToRollOut = hasSameTasks && !continuesRollout && retainedPrevious === undefined;
+  if (!hasGates(spec) || hasNothingToRollOut) return { ...fields, updateProgress: undefined };
+
+  // A spec need not pass its gates twice, and its pre-update job need not run twice.
+  const returnsToPreviousSpec = !hasSameTasks && isSameVersion(spec, previousSpec);
+  const hasPassedGates = continuesRollout || returnsToPreviousSpec;
+  const finishedJob = hasSameTasks && progress?.job?.isDone === true ? progress.job : undefined;
   const updateProgress = {
     failed: 0,
     total: 0,
     stableVersion: retainedPrevious === undefined ? service.specVersion : stableVersionOf(service),
-    ...(isSame && progress?.job?.isDone === true && { job: progress.job }),
-    ...((continuesRollout || isReturn) && { hasPassed: true as const }),
+    ...(finishedJob && { job: finishedJob }),
+    ...(hasPassedGates && { hasPassed: true as const }),
   };
   return { ...fields, updateProgress };
 }
@@ -91,8 +94,8 @@ export function updatedTo(service: Service, spec: ServiceSpec) {
  */
 export function scaledDuringRollout(service: Service, spec: ServiceSpec) {
   const { Mode } = spec;
-  if (!(isGated(service) || isRollingOut(service)) || sameData(Mode, service.spec.Mode))
-    return undefined;
+  const isUpdatingWithGates = isGated(service) || isRollingOut(service);
+  if (!isUpdatingWithGates || sameData(Mode, service.spec.Mode)) return undefined;
   const templateOf = (one: ServiceSpec) => templateFrom({ ...service, spec: withSortedPorts(one) });
   if (!sameData(templateOf(spec), templateOf(service.spec))) return undefined;
   return resized({ ...service, spec }, Mode);
@@ -141,11 +144,24 @@ const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => 
  */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
-  const sized = { ...previousSpec, Mode: spec.Mode };
-  // `scaled` is the last autoscaling step. A previous spec that was scaled to zero must not stop the service. A present count of zero is
-  // kept only if the previous spec can wake from it, and any other autoscaled count only if the previous spec autoscales too.
-  const keepsSize =
-    isAsleep(previousSpec) ||
-    (scaled?.to === 0 ? isAsleep(sized) : scaled !== undefined && scaleRuleOf(previousSpec));
-  return withQuorumOf(spec, withNewerAuth(keepsSize ? sized : previousSpec, spec));
+  const withPresentSize = { ...previousSpec, Mode: spec.Mode };
+  const restored = keepsPresentSize(previousSpec, withPresentSize, scaled)
+    ? withPresentSize
+    : previousSpec;
+  return withQuorumOf(spec, withNewerAuth(restored, spec));
+}
+
+/** Reports whether a rollback keeps the present replica count, instead of restoring the previous one. */
+function keepsPresentSize(
+  previousSpec: ServiceSpec,
+  withPresentSize: ServiceSpec,
+  lastAutoscaling: Service['scaled'],
+): boolean {
+  // A previous spec that was scaled to zero must not stop the service.
+  if (isAsleep(previousSpec)) return true;
+  if (lastAutoscaling === undefined) return false;
+  // A count of zero is kept only if the previous spec can wake from it.
+  if (lastAutoscaling.to === 0) return isAsleep(withPresentSize);
+  // Any other autoscaled count is kept only if the previous spec autoscales too.
+  return scaleRuleOf(previousSpec) !== undefined;
 }

@@ -16,15 +16,6 @@ const settleMs = 2_000;
 /** How often a running job is polled, ms. The job's changes trigger only the job's own plan, and not the waiting service's plan. */
 const pollEveryMs = 1_000;
 
-/** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
-function jobOf({ view, service }: ServicePlanBuilder) {
-  const { Labels } = service.spec;
-  const name = jobBefore(Labels);
-  if (name === undefined || !isGated(service)) return undefined;
-  const found = resolveServiceName(view, Labels, name);
-  return { name, job: found !== undefined && isJob(found) ? found : undefined };
-}
-
 /**
  * Reports whether the update may proceed because its pre-update job (`natswarm.update.before`) has succeeded, or it has none. Starts the
  * job when it is due.
@@ -33,48 +24,59 @@ function jobOf({ view, service }: ServicePlanBuilder) {
 export function advanceJobBefore(builder: ServicePlanBuilder, count: number): boolean {
   const { service, now } = builder;
   const { updateProgress: progress, updateStatus } = service;
-  const preUpdate = jobOf(builder);
-  if (preUpdate === undefined || progress === undefined || progress.job?.isDone === true)
-    return true;
+  const preUpdate = preUpdateJobOf(builder);
+  if (preUpdate === undefined || progress === undefined) return true;
+  if (progress.job?.isDone === true) return true;
   const { name, job } = preUpdate;
   const beginsAt = (updateStatus?.startedAt ?? 0) + settleMs;
   if (job === undefined) builder.note({ kind: 'update-job-missing', job: name }, count);
-  else if (isBegun(builder, job) && jobStateOf(builder.view, job).state === 'complete') {
+  else if (isRunForUpdate(builder, job) && jobStateOf(builder.view, job).state === 'complete') {
     const done = { id: job.id, run: jobRunOf(job), isDone: true };
     builder.patchService({ updateProgress: { ...progress, job: done } });
     return true;
   } else {
-    if (progress.job === undefined && now >= beginsAt) begin(builder, job);
+    if (progress.job === undefined && now >= beginsAt) startJobRun(builder, job);
     builder.note({ kind: 'update-job', job: job.spec.Name }, count);
   }
   builder.wake(now < beginsAt ? beginsAt : now + pollEveryMs);
   return false;
 }
 
+/** Returns the name of the job that must run before the update, and the job if it exists. Returns undefined if none must run. */
+function preUpdateJobOf({ view, service }: ServicePlanBuilder) {
+  const { Labels } = service.spec;
+  const name = jobBefore(Labels);
+  if (name === undefined || !isGated(service)) return undefined;
+  const found = resolveServiceName(view, Labels, name);
+  return { name, job: found !== undefined && isJob(found) ? found : undefined };
+}
+
 /** Reports whether the update has a pre-update job that has not succeeded yet, or has failed. */
 export const isUnprepared = (builder: ServicePlanBuilder): boolean =>
-  builder.service.updateProgress?.job?.isDone !== true && jobOf(builder) !== undefined;
+  builder.service.updateProgress?.job?.isDone !== true && preUpdateJobOf(builder) !== undefined;
 
 /** Reports whether the job's present run is the one that the update began, or a later one. */
-function isBegun({ service }: ServicePlanBuilder, job: Service): boolean {
+function isRunForUpdate({ service }: ServicePlanBuilder, job: Service): boolean {
   const { job: begun } = service.updateProgress ?? {};
   return begun !== undefined && (begun.id !== job.id || jobRunOf(job) >= begun.run);
 }
 
 /** Runs the job again, and records the run in the update. A run in progress may belong to the same deploy, so it is recorded instead. */
-function begin(builder: ServicePlanBuilder, job: Service): void {
+function startJobRun(builder: ServicePlanBuilder, job: Service): void {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   if (progress === undefined) return;
   const isInProgress = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
   const run = isInProgress ? jobRunOf(job) : job.specVersion + 1;
-  // Each new version of a job is a run. Scheduled jobs, and others with a `runVersion`, run only when that is advanced too.
-  if (!isInProgress)
+  if (!isInProgress) {
+    // Each new version of a job is a run. Scheduled jobs, and others with a `runVersion`, run only when that is advanced too.
+    const needsRunVersion = scheduleOf(job.spec) !== undefined || job.runVersion !== undefined;
     builder.patchOther(job.id, {
       specVersion: run,
       executedAt: now,
-      ...((scheduleOf(job.spec) ?? job.runVersion) !== undefined && { runVersion: run }),
+      ...(needsRunVersion && { runVersion: run }),
     });
+  }
   builder.patchService({
     updateProgress: { ...progress, job: { id: job.id, run, isDone: false } },
   });
@@ -84,8 +86,8 @@ function begin(builder: ServicePlanBuilder, job: Service): void {
 export function stopUnprepared(builder: ServicePlanBuilder): void {
   const { service, view } = builder;
   if (!isActive(service) || service.updateProgress?.job?.isDone !== false) return;
-  const job = jobOf(builder)?.job;
-  if (job === undefined || !isBegun(builder, job)) return;
+  const job = preUpdateJobOf(builder)?.job;
+  if (job === undefined || !isRunForUpdate(builder, job)) return;
   const { state, error } = jobStateOf(view, job);
   if (state === 'failed')
     stopUpdate(builder, rolloutOf(service), `failure of job ${job.spec.Name}: ${error}`);

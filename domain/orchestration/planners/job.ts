@@ -1,3 +1,6 @@
+// Plans the tasks of a job. A "run" is one execution of the job: it has a slot for each required completion, and lasts until each slot
+// has a complete task, or until the job fails. A job runs when it is created or changed, or at the times of its schedule. A job that is
+// "dispatched" from a job template first waits in that template's queue. `builder.slots` has the tasks of the present run only.
 import { limits } from '../../common/limits.ts';
 import { jobEndOf, jobRunOf } from '../../model/mode.ts';
 import { isDown } from '../../model/node-state.ts';
@@ -28,9 +31,14 @@ export function reconcileJob(builder: ServicePlanBuilder): void {
     stopFormerRuns(builder);
     return;
   }
-  // There is nothing more to do if a scheduled run has only just begun, if the job has yet to run (run 0), or if it is still queued.
-  if (followSchedule(builder) || jobRunOf(builder.service) === 0 || !leaveQueue(builder)) return;
-  if (!stopFormerRuns(builder) && builder.slots.size === 0)
+  const hasJustBegunRun = followSchedule(builder);
+  if (hasJustBegunRun) return;
+  const hasNoRunYet = jobRunOf(builder.service) === 0;
+  if (hasNoRunYet) return;
+  const isOutOfQueue = leaveQueue(builder);
+  if (!isOutOfQueue) return;
+  const haveFormerRunsStopped = stopFormerRuns(builder);
+  if (!haveFormerRunsStopped && builder.slots.size === 0)
     builder.note({ kind: 'earlier-run-stopping' });
   else if (jobEndOf(builder.service) === undefined) advanceRun(builder);
   concludeJob(builder);
@@ -59,11 +67,10 @@ function releaseQueuePlace(builder: ServicePlanBuilder): void {
   const isStopping = (task: Task): boolean =>
     task.nodeId !== '' && builder.mayStillRun(task) && !isDown(builder.nodeOf(task));
   const waitsUntil = end.at + stopMsOf(spec.TaskTemplate);
-  if (
+  const mustWait =
     builder.now < waitsUntil &&
-    [...builder.slots.values()].some(({ tasks }) => tasks.some(isStopping))
-  )
-    builder.wake(waitsUntil);
+    [...builder.slots.values()].some(({ tasks }) => tasks.some(isStopping));
+  if (mustWait) builder.wake(waitsUntil);
   else builder.patchService({ dispatch: { ...dispatch, stage: 'finished' } });
 }
 
@@ -82,44 +89,46 @@ function advanceRun(builder: ServicePlanBuilder): void {
 
 /** Begins a scheduled run that is due, and returns whether a run has begun. The next plan creates the run's tasks. */
 function followSchedule(builder: ServicePlanBuilder): boolean {
-  const { service, now } = builder;
+  const { service } = builder;
   const schedule = scheduleOf(service.spec);
   if (schedule === undefined) return false;
-  const { nextRunAt = Number.POSITIVE_INFINITY, specVersion } = service;
+  const { nextRunAt = Number.POSITIVE_INFINITY } = service;
   if (nextRunAt > builder.wallNow) {
     builder.wakeByWall(nextRunAt);
     return false;
   }
-  // The previous run is still in progress. `skip` drops the due run: clearing `nextRunAt` has the next time computed. Otherwise, it waits.
   if (schedule.overlap !== 'replace' && isRunInProgress(builder)) {
+    // The due run waits for the previous one, unless the policy skips it. Once `nextRunAt` is cleared, the leader computes the next time.
     if (schedule.overlap === 'skip') builder.patchService({ nextRunAt: undefined });
     return false;
   }
-  const next = specVersion + 1;
-  // The first failure carries over to the next run. Otherwise a job that never succeeds would never count as failing for long.
-  const [failure] = [...builder.slots.values()]
-    .filter((slot) => completionOf(slot) === undefined && !isIdle(slot))
-    .flatMap(exitsIn);
-  const fields = {
-    failingSince: failure && (service.failingSince ?? failure.at),
-    specVersion: next,
-    runVersion: next,
-    executedAt: builder.wallNow,
-    nextRunAt: undefined,
-  };
-  builder.patchService(fields);
-  builder.wake(now);
+  beginScheduledRun(builder);
   return true;
 }
+
+function beginScheduledRun(builder: ServicePlanBuilder): void {
+  const { service } = builder;
+  const runVersion = service.specVersion + 1;
+  // The first failure carries over to the next run. Otherwise a job that never succeeds would never count as failing for long.
+  const [failure] = [...builder.slots.values()].filter(isSlotInProgress).flatMap(exitsIn);
+  builder.patchService({
+    failingSince: failure && (service.failingSince ?? failure.at),
+    specVersion: runVersion,
+    runVersion,
+    executedAt: builder.wallNow,
+    nextRunAt: undefined,
+  });
+  builder.wake(builder.now);
+}
+
+/** Reports whether the slot has not completed, and still has a task that should run. */
+const isSlotInProgress = (slot: Slot): boolean => completionOf(slot) === undefined && !isIdle(slot);
 
 /** Reports whether the job's present run still has tasks to start or to finish. */
 function isRunInProgress({ service, slots }: ServicePlanBuilder): boolean {
   if (jobRunOf(service) === 0 || jobEndOf(service) !== undefined) return false;
   const { TotalCompletions = 0 } = service.spec.Mode.ReplicatedJob ?? {};
-  return (
-    slots.size < TotalCompletions ||
-    [...slots.values()].some((slot) => completionOf(slot) === undefined && !isIdle(slot))
-  );
+  return slots.size < TotalCompletions || [...slots.values()].some(isSlotInProgress);
 }
 
 /** Replaces outdated tasks that still wait for a node or for their restart delay. */
@@ -138,21 +147,17 @@ function replaceUnbegun(builder: ServicePlanBuilder, slot: Slot): void {
  * their tasks may still run.
  */
 function stopFormerRuns(builder: ServicePlanBuilder): boolean {
-  const runs = [
-    ...new Set(
-      [...builder.formerRuns.values()].flatMap(({ tasks }) => tasks.map(({ run = 0 }) => run)),
-    ),
-  ];
-  const retainedRuns = new Set(
-    runs.toSorted((a, b) => b - a).slice(0, Math.max(0, historyLimit(builder.view) - 1)),
-  );
+  const retainedRuns = runsToRetain(builder);
   let waitsUntil = 0;
   for (const slot of builder.formerRuns.values()) {
-    const { tasks } = slot;
-    for (const task of tasks)
-      if (retainedRuns.has(task.run ?? 0) && endOfRun(tasks, task.run) === task)
-        builder.shutdown(slot, task);
+    const tasksBefore = slot.tasks;
+    for (const task of tasksBefore) {
+      const staysAsHistory =
+        retainedRuns.has(task.run ?? 0) && endOfRun(tasksBefore, task.run) === task;
+      if (staysAsHistory) builder.shutdown(slot, task);
       else builder.remove(slot, task);
+    }
+    // `slot.tasks` now reflects the changes above, so `updatedAt` is when a task was told to stop.
     for (const task of slot.tasks)
       if (builder.mayStillRun(task))
         waitsUntil = Math.max(waitsUntil, task.meta.updatedAt + stopMsOf(task.spec));
@@ -160,6 +165,14 @@ function stopFormerRuns(builder: ServicePlanBuilder): boolean {
   if (waitsUntil <= builder.now) return true;
   builder.wake(waitsUntil);
   return false;
+}
+
+/** Returns the numbers of the latest former runs that fit into the history limit, in which the present run counts too. */
+function runsToRetain({ view, formerRuns }: ServicePlanBuilder): ReadonlySet<number> {
+  const tasks = [...formerRuns.values()].flatMap((slot) => slot.tasks);
+  const runs = new Set(tasks.map(({ run = 0 }) => run));
+  const newestFirst = [...runs].sort((a, b) => b - a);
+  return new Set(newestFirst.slice(0, Math.max(0, historyLimit(view) - 1)));
 }
 
 /** Returns the task that shows how a run ended in a slot: the complete one, or else the last. */
@@ -177,10 +190,10 @@ function fillActiveSlots(
   { MaxConcurrent, TotalCompletions }: ReplicatedJob,
 ): readonly Slot[] {
   const { slots, now } = builder;
-  const open = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
-  const active = open.filter((slot) => !isIdle(slot));
-  if (active.length < open.length)
-    builder.note({ kind: 'restart-policy' }, open.length - active.length);
+  const incomplete = [...slots.values()].filter((slot) => completionOf(slot) === undefined);
+  const active = incomplete.filter((slot) => !isIdle(slot));
+  if (active.length < incomplete.length)
+    builder.note({ kind: 'restart-policy' }, incomplete.length - active.length);
   for (let key = 0; key < TotalCompletions && active.length < MaxConcurrent; key++) {
     if (slots.has(key)) continue;
     if (builder.isFull) {

@@ -42,34 +42,43 @@ export function takesTurns({ view, service }: ServicePlanBuilder): boolean {
   );
 }
 
-/** Reports whether a task with the desired state `ready` may start. Only backups of members have to wait. */
+/** Reports whether a task with the desired state `ready` may start. Only backups of members have to wait, and the plan then notes why. */
 export function hasBackupTurn(builder: ServicePlanBuilder, task: Task): boolean {
   if (!takesTurns(builder)) return true;
-  // a long first pass must not hold the turn
+  // A backup gets its turn only after its first pass, which may take long and would block the other backups.
   if (task.status.state !== 'ready') return false;
   const { view, now } = builder;
   const volumes = volumesSavedBy(task.spec);
-  // These are the database's other members that are not up, and that the rules above say to wait for.
-  const awaited = [...quorumsUsing(view, volumes)]
-    .flatMap((quorum) => membersOf(view, quorum, now))
-    .filter((member) => !isUp(member) && !usesAnyOf(view, member, volumes))
-    .filter((member) => {
-      const backups = nodesOf(view, member).flatMap((nodeId) =>
-        backupsOf(view, { ...member, nodeId }),
-      );
-      if (backups.some((one) => holdsUsers(one) && isNodeUp(view, one.nodeId))) return true;
-      if (!isNodeUp(view, member.nodeId)) return false;
-      if (['restart-loop', 'ended'].includes(member.health.state)) return false;
-      // a member that its own backup has stopped gets the full time to start again
-      const since = Math.max(...[task, ...backups].map(({ meta }) => meta.updatedAt));
-      if (now >= since + limits.memberWaitMs) return false;
-      builder.wake(since + limits.memberWaitMs);
-      return true;
-    });
+  const members = [...quorumsUsing(view, volumes)].flatMap((quorum) =>
+    membersOf(view, quorum, now),
+  );
+  const absentPeers = members.filter(
+    (member) => !isUp(member) && !usesAnyOf(view, member, volumes),
+  );
+  const awaited = absentPeers.filter((peer) => waitsForPeer(builder, task, peer));
   if (awaited.length === 0) return true;
   builder.wake(nextCheckAt(awaited, now));
   builder.note({ kind: 'backup-member', missing: absenceText(awaited) });
   return false;
+}
+
+/** Reports whether a backup must wait for another member that is not up. If the wait is limited, it requests a plan for its end. */
+function waitsForPeer(builder: ServicePlanBuilder, backup: Task, peer: QuorumMember): boolean {
+  const { view, now } = builder;
+  const peerBackups = nodesOf(view, peer).flatMap((nodeId) => backupsOf(view, { ...peer, nodeId }));
+  const isFrozenOrStoppedByBackup = peerBackups.some(
+    (task) => holdsUsers(task) && isNodeUp(view, task.nodeId),
+  );
+  if (isFrozenOrStoppedByBackup) return true;
+  // Waiting does not bring back a member on a dead node, or one that keeps crashing.
+  if (!isNodeUp(view, peer.nodeId)) return false;
+  if (['restart-loop', 'ended'].includes(peer.health.state)) return false;
+  // The peer is starting. Its own backups count here too, so that a member that one of them has stopped gets the full time.
+  const waitStart = Math.max(...[backup, ...peerBackups].map(({ meta }) => meta.updatedAt));
+  const waitEnd = waitStart + limits.memberWaitMs;
+  if (now >= waitEnd) return false;
+  builder.wake(waitEnd);
+  return true;
 }
 
 /** Returns the nodes on which a member's backups may run. They run beside its data, even while its own task has no node. */

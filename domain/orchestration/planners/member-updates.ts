@@ -1,4 +1,6 @@
-// Makes the members (replicas) of a replicated database take turns in an update, by the rule in `replicas/quorum.ts`.
+// Makes the members (replicas) of a replicated database take turns in an update, by the rule in `replicas/quorum.ts`: a member is
+// stopped only while all others are up. An "awaited" member keeps the others from being updated. It is either not up, or up but not
+// reliable yet, for example because it has only just been updated itself.
 import { limits } from '../../common/limits.ts';
 import type { Service, Task } from '../../model/objects.ts';
 import { currentIn, exitsIn } from '../replicas/exits.ts';
@@ -26,15 +28,8 @@ interface AwaitedMember extends QuorumMember {
 }
 
 /**
- * Returns the `waiting` slots (members) that may be updated now. The first rule that finds a slot decides:
- * - All members that do not run. If the new version fails on some member, only the stopped members that need a repair.
- * - One member whose peers are all up.
- * - One unhealthy member, if all awaited members are unhealthy and the new version is not failing. The update may be their repair.
- * - One unhealthy member that the update only restarts, if all awaited members are unhealthy or dead. The member's node would restart
- * it within minutes anyway.
- *
- * If no slot may be updated, the plan records the reason, and when to check again.
- * Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
+ * Returns those of the `waiting` slots (members) that may be updated now. If there are none, the plan records the reason, and when to
+ * check again. Plans are committed one after the other, so no lock is needed: a member ceases to be up with the change that replaces it.
  * @param slots all slots of the service
  */
 export function membersInTurn(
@@ -45,37 +40,56 @@ export function membersInTurn(
   if (waiting.length === 0) return [];
   const members = membersOfPlan(builder, slots);
   const isNewVersionFailing = members.some((member) => failsWithNewest(builder, member));
-  const running = new Set(members.flatMap(({ slot, isRunning }) => (isRunning ? slot : [])));
-  // While the new version fails on some member, even a stopped member gets it only if its old version is not worth keeping.
+
+  // Members that do not run are updated all at once, because that stops nothing. While the new version fails on some member, they get
+  // it only if their old version is not worth keeping.
+  const running = new Set(members.filter(({ isRunning }) => isRunning).map(({ slot }) => slot));
   const stopped = waiting.filter(
     (slot) => !running.has(slot) && (!isNewVersionFailing || needsRepair(builder, slot)),
   );
   if (stopped.length > 0) return stopped;
-  const awaitedMembers = members.flatMap((member) => awaitedMember(builder, member) ?? []);
-  const areAllUnhealthy =
-    !isNewVersionFailing && awaitedMembers.every((member) => isUnhealthy(builder, member));
-  const areAllUnhealthyOrDead = awaitedMembers.every(
-    (one) => isUnhealthy(builder, one) || isDead(one),
-  );
-  const mayGoFirst = (member: AwaitedMember): boolean =>
-    isUnhealthy(builder, member) &&
-    (areAllUnhealthy || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot)));
-  // The first choice is a slot whose peers are all up. The second is an unhealthy one that need not wait for the others.
-  const next =
-    waiting.find((slot) => awaitedMembers.every((member) => member.slot === slot)) ??
-    waiting.find((slot) =>
-      awaitedMembers.some((member) => member.slot === slot && mayGoFirst(member)),
-    );
-  if (next !== undefined) return [next];
-  builder.wake(nextCheckAt(awaitedMembers, builder.now));
-  for (const { reportDueAt } of awaitedMembers)
-    if (reportDueAt > builder.now) builder.wake(reportDueAt);
-  const isRoutine = awaitedMembers.every((member) => member.isRoutine);
-  builder.note(
-    { kind: 'update-member', missing: absenceText(awaitedMembers), isRoutine },
-    waiting.length,
-  );
+
+  // Otherwise one member is updated, preferably one that has no other member to wait for.
+  const awaited = members.flatMap((member) => awaitedMember(builder, member) ?? []);
+  const chosen =
+    waiting.find((slot) => awaited.every((member) => member.slot === slot)) ??
+    unhealthySlotToUpdate(builder, waiting, awaited, isNewVersionFailing);
+  if (chosen !== undefined) return [chosen];
+
+  noteWait(builder, awaited, waiting.length);
   return [];
+}
+
+/**
+ * Returns the slot of an unhealthy member that may be updated although other members are awaited. There are two such cases:
+ * - All awaited members are unhealthy, and the new version is not failing. The update may be their repair.
+ * - All awaited members are unhealthy or dead, and the update only restarts this member. Its node would do that within minutes anyway.
+ */
+function unhealthySlotToUpdate(
+  builder: ServicePlanBuilder,
+  waiting: readonly Slot[],
+  awaited: readonly AwaitedMember[],
+  isNewVersionFailing: boolean,
+): Slot | undefined {
+  const mayBeRepair = !isNewVersionFailing && awaited.every((one) => isUnhealthy(builder, one));
+  const areAllUnhealthyOrDead = awaited.every((one) => isUnhealthy(builder, one) || isDead(one));
+  const mayGoFirst = (member: AwaitedMember): boolean => {
+    if (!isUnhealthy(builder, member)) return false;
+    return mayBeRepair || (areAllUnhealthyOrDead && isForcedRestart(builder, member.slot));
+  };
+  return waiting.find((slot) => awaited.some((one) => one.slot === slot && mayGoFirst(one)));
+}
+
+/** Records which members the update waits for, and requests a plan for when that may change. */
+function noteWait(
+  builder: ServicePlanBuilder,
+  awaited: readonly AwaitedMember[],
+  waitingCount: number,
+): void {
+  builder.wake(nextCheckAt(awaited, builder.now));
+  for (const { reportDueAt } of awaited) if (reportDueAt > builder.now) builder.wake(reportDueAt);
+  const isRoutine = awaited.every((member) => member.isRoutine);
+  builder.note({ kind: 'update-member', missing: absenceText(awaited), isRoutine }, waitingCount);
 }
 
 /** Reports whether the member is known to run, and only its health check keeps it from being up. */
@@ -99,11 +113,9 @@ function awaitedMember(
   if (!isUp(member)) return { ...member, isRoutine: isComingUp(builder, member) };
   const task = currentIn(slot) as Task;
   // A member with local data is about to stop with its rebooting node. A reboot waits for task moves, so a move must not wait for a reboot.
-  if (
-    isRebooting(view.node(nodeId)) &&
-    hasAffinity(view, task) &&
-    plannedService.moving === undefined
-  ) {
+  const isMove = plannedService.moving !== undefined;
+  const stopsWithReboot = isRebooting(view.node(nodeId)) && hasAffinity(view, task);
+  if (stopsWithReboot && !isMove) {
     const absence = `awaits the reboot of node ${hostOfNode(view, nodeId)}`;
     return { ...member, absence, isRoutine: false };
   }

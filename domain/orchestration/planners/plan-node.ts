@@ -36,11 +36,11 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
   // A node that was refused because its natswarm is too old loses that mark once it stops trying to connect.
   if (ctx.now >= refusalEnd(node))
     return { changes: [patchNode(nodeId, { refusedAt: undefined })], wakeAt: ctx.now };
-  // `restUntil` is the end of a flapping node's cooldown, during which the scheduler prefers other nodes.
-  const until = node.restUntil ?? Number.POSITIVE_INFINITY;
-  if (ctx.now >= until) return { changes: [endFlapCooldown(node)], wakeAt: ctx.now };
+  // During a flapping node's cooldown, the scheduler prefers other nodes.
+  const cooldownEnd = node.restUntil ?? Number.POSITIVE_INFINITY;
+  if (ctx.now >= cooldownEnd) return { changes: [endFlapCooldown(node)], wakeAt: ctx.now };
   const plan = planWithoutGrace(view, node, ctx);
-  const wakeAt = Math.min(until, refusalEnd(node), plan.wakeAt ?? until);
+  const wakeAt = Math.min(cooldownEnd, refusalEnd(node), plan.wakeAt ?? cooldownEnd);
   return Number.isFinite(wakeAt) ? { ...plan, wakeAt } : plan;
 }
 
@@ -50,24 +50,38 @@ export function planNode(view: View, nodeId: string, ctx: Context, mayBeBack = f
  */
 function planGrace(view: View, node: Node, now: number, mayBeBack: boolean): Plan {
   const absence = absenceOf(node);
-  const givenUp = { changes: [nodeGivenUp(node)], wakeAt: now };
-  // draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them
+  const giveUpPlan = { changes: [nodeGivenUp(node)], wakeAt: now };
+  // Draining a node with a stopped daemon moves its tasks at once, because nothing there can stop them.
   const isDrainedWhileStopped = node.stoppedAt !== undefined && node.spec.Availability === 'drain';
-  if (absence === undefined || isDrainedWhileStopped) return givenUp;
-  const graceEnds = [...view.tasksOfNode(node.id)]
-    .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
-    .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
-  const due = graceEnds.filter(({ until }) => until <= now);
-  if (mayBeBack && due.length > 0) return { changes: [], wakeAt: now + returnCheckMs };
-  const later = graceEnds.flatMap(({ until }) => (until > now ? until : []));
-  const next = later.length > 0 ? Math.min(...later) : absence.until;
-  if (next <= now) return givenUp;
-  if (due.length === 0 && next === node.heldUntil) return { changes: [], wakeAt: next };
-  const lost = [...(absence.lost ?? []), ...due.map(({ id }) => id)];
-  return { changes: [patchNode(node.id, absentFields({ ...absence, lost }, next))], wakeAt: next };
+  if (absence === undefined || isDrainedWhileStopped) return giveUpPlan;
+
+  const gracePeriods = gracePeriodsOn(view, node, now);
+  const expiredTaskIds = gracePeriods.filter(({ until }) => until <= now).map(({ id }) => id);
+  // No task is declared lost while its node may be returning.
+  if (mayBeBack && expiredTaskIds.length > 0) return { changes: [], wakeAt: now + returnCheckMs };
+
+  const futureEnds = gracePeriods.map(({ until }) => until).filter((until) => until > now);
+  const nextEnd = futureEnds.length > 0 ? Math.min(...futureEnds) : absence.until;
+  if (nextEnd <= now) return giveUpPlan;
+
+  const isAlreadyRecorded = expiredTaskIds.length === 0 && nextEnd === node.heldUntil;
+  if (isAlreadyRecorded) return { changes: [], wakeAt: nextEnd };
+  const lost = [...(absence.lost ?? []), ...expiredTaskIds];
+  const change = patchNode(node.id, absentFields({ ...absence, lost }, nextEnd));
+  return { changes: [change], wakeAt: nextEnd };
 }
 
-/** Plans for a node without a running grace period. A node that is down for long has its tasks orphaned. An active node is `enforce`d. */
+/** Returns the node's tasks that have neither ended nor been recorded as lost, each with the end of its grace period. */
+const gracePeriodsOn = (
+  view: View,
+  node: Node,
+  now: number,
+): readonly { readonly id: string; readonly until: number }[] =>
+  [...view.tasksOfNode(node.id)]
+    .filter((task) => !isTerminal(task.status.state) && !isLostWith(node, task))
+    .map((task) => ({ id: task.id, until: holdOf(view, task, now)?.until ?? now }));
+
+/** Plans for a node without a running grace period: orphans its tasks if it is down for long, or rejects those that no longer fit. */
 function planWithoutGrace(view: View, node: Node, ctx: Context): Plan {
   const nodeId = node.id;
   if (node.status.state === 'down') {
@@ -77,12 +91,13 @@ function planWithoutGrace(view: View, node: Node, ctx: Context): Plan {
       return hasLiveTasks(view, nodeId) ? { changes: [], wakeAt } : { changes: [] };
     return orphan(view, nodeId, ctx, 'Node was down for too long');
   }
-  return node.spec.Availability === 'active' ? enforce(view, node, ctx) : { changes: [] };
+  return node.spec.Availability === 'active' ? rejectUnfitTasks(view, node, ctx) : { changes: [] };
 }
 
 const hasLiveTasks = (view: View, nodeId: string): boolean =>
   [...view.tasksOfNode(nodeId)].some(holdsPlace);
 
+/** Gives the node's tasks the final state `orphaned`, except those that stay to protect their data (`hold.ts`). */
 function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan {
   const status = { state: 'orphaned', at: ctx.now, message } as const;
   return bounded(
@@ -97,7 +112,7 @@ function orphan(view: View, nodeId: string, ctx: Context, message: string): Plan
  * Rejects tasks that the node's labels, role or resources no longer allow. Ports and replicas per node are ignored.
  * Unreadable records, of the node or of a task, never end a task.
  */
-function enforce(view: View, node: Node, ctx: Context): Plan {
+function rejectUnfitTasks(view: View, node: Node, ctx: Context): Plan {
   const error = recordErrorOf(node);
   if (error !== undefined) return { changes: [], reasons: [{ kind: 'node-unreadable', error }] };
   const capacity = new Capacity();
@@ -157,10 +172,12 @@ function placementFor(view: View, task: Task): Placement | undefined {
   if (isGlobal(service)) return undefined;
   if (isActive(service) || isPaused(service) || service.specVersion === task.specVersion)
     return task.spec.Placement;
-  const { placement, rest } = specDifference(service, task);
-  return placement && !rest ? service.spec.TaskTemplate.Placement : task.spec.Placement;
+  const difference = specDifference(service, task);
+  const hasOnlyPlacementChanged = difference.placement && !difference.rest;
+  return hasOnlyPlacementChanged ? service.spec.TaskTemplate.Placement : task.spec.Placement;
 }
 
+/** Returns a plan that fits into one transaction. If changes are left over, it requests another plan at once. */
 const bounded = (ctx: Context, changes: readonly Change[]): Plan =>
   changes.length <= limits.planChangesMax
     ? { changes }

@@ -1,3 +1,16 @@
+// Restarts and replaces the tasks of a slot, which is one replica with its successive tasks. A replacement takes two steps:
+//
+// 1. `repairSlot` shuts down a task that has ended or lost its node. If the restart policy allows it, it creates a successor with the
+//    desired state `ready`, in which a node only prepares it.
+// 2. `promote` lets the successor start, once the restart delay is over and the old task has stopped.
+//
+// Terms:
+// - A "wanted" task has not been told to stop.
+// - A "dirty" task is outdated, so an update must replace it.
+// - A task "ended itself" if it exited or was rejected, as opposed to being stopped by a manager or an outage.
+// - A "stranded" task stays on its node although that is down, for example because its volume is there (`hold.ts`).
+//
+// The `builder` collects the plan's changes. Its `note` records why something waits, and its `wake` requests another plan.
 import { limits } from '../../common/limits.ts';
 import { isLostWith } from '../../model/node-state.ts';
 import type { Task } from '../../model/objects.ts';
@@ -23,30 +36,62 @@ import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { writerWaitIn, writerWaitOf } from './sole-writer.ts';
 import { isActive, isPaused, updateVersionOf } from './update-state.ts';
 
-// Restarts and replaces the tasks of a slot, which is one replica with its successive tasks. A "wanted" task is a task whose desired state
-// is not to stop. A "dirty" task is outdated, so an update must replace it. A task "ended itself" if it exited or was rejected, as opposed
-// to being stopped by a manager or an outage. The `builder` collects the changes; `note` records a wait, and `wake` requests another plan.
-
 const nsPerMs = 1e6;
 
-/** Why a wanted task needs a replacement: it ended, or it lost its node or its place there. */
-type ReplacementCause = 'dead' | 'lost';
+/** Reports whether the slot has exactly one wanted task, which needs no restart, move or update. Nearly all slots are steady. */
+export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
+  const [task, secondTask] = slot.tasks.length === 1 ? slot.tasks : wantedOf(slot);
+  if (task?.desired !== 'running' || secondTask !== undefined) return false;
+  if (isTerminal(task.status.state) || isEvicted(builder, task) || task.isStranded) return false;
+  return !isNodeLostOrDrained(builder, task) && !builder.isDirty(task);
+}
 
-function replacementCauseOf(builder: ServicePlanBuilder, task: Task): ReplacementCause | undefined {
-  if (isTerminal(task.status.state)) return task.status.state === 'orphaned' ? 'lost' : 'dead';
-  if (isEvicted(builder, task)) return 'lost';
-  // A "stranded" task stays on its node although that is down, for example because its volume is there (`hold.ts`).
-  if (!losesNode(builder, task) || strands(holdOf(builder.view, task, builder.now, builder.places)))
-    return undefined;
-  // A sidecar leaves only when its owner does. A start-first task on a drained node is moved by an update instead.
-  return task.owner !== undefined || staysUntilReplaced(builder, task) ? undefined : 'lost';
+/**
+ * Ensures that a slot has one wanted task that can run, as far as the restart policy allows. During a start-first update it
+ * has two, because the old task stays until the new task runs; only the new task is restarted then.
+ */
+export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
+  for (const task of wantedOf(slot)) markStranded(builder, slot, task);
+  const wanted = wantedOf(slot);
+  const upToDateTasks = wanted.filter((task) => !builder.isDirty(task));
+  const outdatedTasks = wanted.filter((task) => builder.isDirty(task));
+  const current = retainBest(builder, slot, upToDateTasks);
+  const old = retainBest(builder, slot, outdatedTasks);
+  const oldWorks = old !== undefined && !needsReplacement(builder, old);
+
+  if (current === undefined) {
+    if (old === undefined) restartIdleSlot(builder, slot);
+    else if (oldWorks) retryUpdateTask(builder, slot, old);
+    else replace(builder, slot, old);
+    return;
+  }
+
+  if (old !== undefined && !oldWorks) builder.shutdown(slot, old);
+  if (!needsReplacement(builder, current)) return;
+  // A paused update does not retry its broken task while the old task still works.
+  if (oldWorks && isPaused(builder.service)) builder.shutdown(slot, current);
+  else replace(builder, slot, current);
+}
+
+/** Reports whether a wanted task has ended, or must leave its node. It may reserve a successor's capacity, and request another plan. */
+function needsReplacement(builder: ServicePlanBuilder, task: Task): boolean {
+  if (isTerminal(task.status.state) || isEvicted(builder, task)) return true;
+  if (!isNodeLostOrDrained(builder, task)) return false;
+  const isStranded = strands(holdOf(builder.view, task, builder.now, builder.places));
+  if (isStranded) return false;
+  // A sidecar leaves only when its owner does.
+  if (task.owner !== undefined) return false;
+  // A start-first task on a drained node is moved by an update instead.
+  return !staysUntilReplaced(builder, task);
 }
 
 /** Reports whether the task was displaced, for example by a preemption, or is a sidecar whose owner stops. */
 function isEvicted({ view }: ServicePlanBuilder, { displaced, owner }: Task): boolean {
-  if (displaced === true || owner === undefined) return displaced === true;
-  const task = view.task(owner.id);
-  return task === undefined || !isWanted(task.desired) || isTerminal(task.status.state);
+  if (displaced === true) return true;
+  if (owner === undefined) return false;
+  const ownerTask = view.task(owner.id);
+  if (ownerTask === undefined) return true;
+  return !isWanted(ownerTask.desired) || isTerminal(ownerTask.status.state);
 }
 
 /** Marks a task that stays on a node that is down as stranded, with the reason as its error. Clears the mark once the node is back. */
@@ -56,60 +101,16 @@ export function markStranded(builder: ServicePlanBuilder, slot: Slot, task: Task
   const { err, until = 0 } = hold ?? {};
   const isStranded = strands(hold);
   if (isStranded) builder.wake(until);
-  // Nothing is written if the task already has the right mark and error.
-  if (isStranded ? task.isStranded && err === task.status.err : !task.isStranded) return;
+  const isMarkCorrect = isStranded ? task.isStranded && err === task.status.err : !task.isStranded;
+  if (isMarkCorrect) return;
   const status = compact({ ...task.status, err });
   builder.patch(slot, task, { isStranded, status, ...(isStranded && { strandedAt: builder.now }) });
 }
 
-function losesNode(builder: ServicePlanBuilder, task: Task): boolean {
+function isNodeLostOrDrained(builder: ServicePlanBuilder, task: Task): boolean {
   if (task.nodeId === '') return false;
   const node = builder.nodeOf(task);
   return isLostWith(node, task) || node?.spec.Availability === 'drain';
-}
-
-/** Reports whether the slot has exactly one wanted task, which needs no restart, move or update. Nearly all slots are steady. */
-export function isSteady(builder: ServicePlanBuilder, slot: Slot): boolean {
-  const [task, other] = slot.tasks.length === 1 ? slot.tasks : wantedOf(slot);
-  if (task?.desired !== 'running' || other !== undefined) return false;
-  if (isTerminal(task.status.state) || isEvicted(builder, task) || task.isStranded) return false;
-  return !losesNode(builder, task) && !builder.isDirty(task);
-}
-
-/**
- * Ensures that a slot has one wanted task that can run, as far as the restart policy allows. During a start-first update it
- * has two, because the old task stays until the new task runs; only the new task is restarted then.
- * - With no wanted task, `revive` restarts the slot's last task.
- * - With only a working old task, `retry` restarts the update's failed new task, if there is such a task.
- * - With only a broken old task, that task is replaced.
- * - With a current task, a broken old task is stopped. A broken current task is replaced, or only stopped if the update is paused and the
- * old task still works.
- */
-export function repairSlot(builder: ServicePlanBuilder, slot: Slot): void {
-  for (const task of wantedOf(slot)) markStranded(builder, slot, task);
-  const wanted = wantedOf(slot);
-  // `current` is the slot's task with the present spec, and `old` the one that an update has yet to replace. Either may be absent.
-  const current = retainBest(
-    builder,
-    slot,
-    wanted.filter((t) => !builder.isDirty(t)),
-  );
-  const old = retainBest(
-    builder,
-    slot,
-    wanted.filter((t) => builder.isDirty(t)),
-  );
-  const oldWorks = old !== undefined && replacementCauseOf(builder, old) === undefined;
-  if (current === undefined) {
-    if (old === undefined) revive(builder, slot);
-    else if (oldWorks) retry(builder, slot, old);
-    else replace(builder, slot, old);
-    return;
-  }
-  if (old !== undefined && !oldWorks) builder.shutdown(slot, old);
-  if (replacementCauseOf(builder, current) === undefined) return;
-  if (oldWorks && isPaused(builder.service)) builder.shutdown(slot, current);
-  else replace(builder, slot, current);
 }
 
 /** Returns the best of the tasks, and shuts the other tasks down. A plan that a crash has cut short can leave several tasks behind. */
@@ -118,8 +119,9 @@ function retainBest(
   slot: Slot,
   tasks: readonly Task[],
 ): Task | undefined {
-  const score = (t: Task): number =>
-    (replacementCauseOf(builder, t) === undefined ? 2 : 0) + (t.status.state === 'running' ? 1 : 0);
+  // A task that needs no replacement is best, and then one that runs. Among equals, the newest wins.
+  const score = (task: Task): number =>
+    (needsReplacement(builder, task) ? 0 : 2) + (task.status.state === 'running' ? 1 : 0);
   let best: Task | undefined;
   for (const task of tasks) if (best === undefined || score(task) >= score(best)) best = task;
   for (const task of tasks) if (task !== best) builder.shutdown(slot, task);
@@ -129,19 +131,19 @@ function retainBest(
 /** Shuts down a task that has ended or lost its node, and creates its successor if the restart policy allows it. */
 function replace(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
   const delayedUntil = task.desired === 'ready' ? (task.startAfter ?? 0) : 0;
-  if (endedItself(task) && delayedUntil > builder.now && !isOvertaken(builder, slot, task)) {
+  if (endedItself(task) && delayedUntil > builder.now && !isReplacedByUpdate(builder, slot, task)) {
     // A task that failed during preparation waits out its own delay; otherwise a missing image would cause a busy loop.
     builder.wake(delayedUntil);
     builder.note({ kind: 'restart-delay' });
     return;
   }
-  if (mayRestart(builder, task, slot)) respawn(builder, slot, task);
+  if (mayRestart(builder, task, slot)) createSuccessor(builder, slot, task);
   else builder.note({ kind: 'restart-policy' });
   builder.shutdown(slot, task);
 }
 
 /** Restarts a slot without a wanted task, if its last task may be restarted and the replacement was never written. */
-function revive(builder: ServicePlanBuilder, slot: Slot): void {
+function restartIdleSlot(builder: ServicePlanBuilder, slot: Slot): void {
   const last = newestOf(slot);
   if (last === undefined) return;
   // A rollback revives a task that already has the restored spec, even if its restart policy has given up.
@@ -150,72 +152,86 @@ function revive(builder: ServicePlanBuilder, slot: Slot): void {
     last.specVersion !== builder.service.specVersion;
   // The rolling update restarts outdated tasks that ended for good, in its own order.
   if (mayRestart(builder, last, slot) || (isRevivedByRollback && !builder.isDirty(last)))
-    respawn(builder, slot, last);
+    createSuccessor(builder, slot, last);
   else builder.note({ kind: 'restart-policy' });
 }
 
-/** Restarts the new task of a start-first update while the old one still runs. */
-function retry(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
-  const last = newestOf(slot);
-  if (last === undefined || last === old || isPaused(builder.service)) return;
-  if (
-    last.specVersion === builder.service.specVersion &&
-    endedItself(last) &&
-    mayRestart(builder, last, slot)
-  )
-    respawn(builder, slot, last);
+/** Restarts the failed new task of a start-first update, if there is one, while the `old` task still runs. */
+function retryUpdateTask(builder: ServicePlanBuilder, slot: Slot, old: Task): void {
+  const newest = newestOf(slot);
+  if (newest === undefined || newest === old || isPaused(builder.service)) return;
+  const hasNewTaskFailed =
+    newest.specVersion === builder.service.specVersion && endedItself(newest);
+  if (hasNewTaskFailed && mayRestart(builder, newest, slot)) createSuccessor(builder, slot, newest);
 }
 
 /** Reports whether the task's restart policy allows a successor in its slot (swarm-compat §4.3). */
 function mayRestart(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
-  const { Condition = 'any', MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
+  const { Condition = 'any' } = task.spec.RestartPolicy ?? {};
   // `hasFailedForGood` applies to a backup whose failure a retry would only repeat.
   if (task.isCancelled || hasFailedForGood(task)) return false;
-  // a one-off job runs at most once, even if it is preempted
-  if (Condition === 'none' && builder.service.jobDigest !== undefined) return false;
+  // A one-off job runs at most once, even if it is preempted.
+  const isOneOffJob = builder.service.jobDigest !== undefined;
+  if (Condition === 'none' && isOneOffJob) return false;
   // A task that was stopped by a preemption, or with its sidecar's owner, is replaced whatever the policy says.
-  if ((task.displaced || task.owner) && !endedItself(task)) return true;
+  const wasEvicted = (task.displaced || task.owner) && !endedItself(task);
+  if (wasEvicted) return true;
   if (Condition === 'none') return false;
   // With `natswarm.restart=unless-done`, a task that has exited with code 0 is not restarted.
   if (hasFinished(task)) return false;
-  // a task that may have finished its work on a volume during an outage must not do it twice
-  if (Condition === 'on-failure' && task.status.state === 'complete')
-    return !endedItself(task) && localClaimsOf(builder.view, task).length === 0;
-  if (MaxAttempts === 0 || !endedItself(task)) return true;
-  if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
-  const since = task.meta.updatedAt - Window / nsPerMs;
-  const isAlike = (other: Task): boolean =>
-    other.specVersion === task.specVersion || (builder.isCurrent(other) && builder.isCurrent(task));
-  const ends = slot.tasks.filter((t) => isAlike(t) && endedItself(t) && t.meta.updatedAt > since);
-  return ends.length <= MaxAttempts;
+  if (Condition === 'on-failure' && task.status.state === 'complete') {
+    if (endedItself(task)) return false;
+    // An outage ended the task, so it may or may not have finished its work. Work on a local volume must not be done twice.
+    return localClaimsOf(builder.view, task).length === 0;
+  }
+  return hasAttemptsLeft(builder, task, slot);
 }
 
-/**
- * Creates the successor of `last` in its slot. The successor gets the service's present spec, unless `oldTemplate` keeps it on an older
- * spec. It inherits the restart count and the recent exits as long as its version stays the same.
- */
-function respawn(builder: ServicePlanBuilder, slot: Slot, last: Task): void {
-  const { service, now } = builder;
-  const oldTemplate = oldTemplateAfter(builder, slot, last);
-  const sameVersion = oldTemplate !== undefined || builder.isCurrent(last);
-  const isUpdateStep = isOvertaken(builder, slot, last);
-  // The update's own task was stopped before it ever ran, so its successor continues that step of the update.
-  const continuesStep =
-    oldTemplate === undefined &&
-    updateVersionOf(last) === service.specVersion &&
-    !endedItself(last) &&
-    last.runningAt === undefined;
-  const startAfter = endedItself(last) ? startAfterEnd(last, now) : last.startAfter;
-  const restarts = sameVersion ? (last.restarts ?? 0) + (endedItself(last) ? 1 : 0) : 0;
-  // scaling and labels make a new version too, but do not end a restart loop
-  const exits =
-    oldTemplate !== undefined || !builder.isDirty(last)
-      ? exitsPassedOn(builder.view, last, now)
-      : undefined;
+/** Reports whether the policy's `MaxAttempts` allows another restart. With a `Window`, only the exits within that time count. */
+function hasAttemptsLeft(builder: ServicePlanBuilder, task: Task, slot: Slot): boolean {
+  const { MaxAttempts = 0, Window = 0 } = task.spec.RestartPolicy ?? {};
+  if (MaxAttempts === 0 || !endedItself(task)) return true;
+  if (Window === 0) return (task.restarts ?? 0) < MaxAttempts;
+  const windowStart = task.meta.updatedAt - Window / nsPerMs;
+  const isSameVersion = (other: Task): boolean =>
+    other.specVersion === task.specVersion || (builder.isCurrent(other) && builder.isCurrent(task));
+  const exitedInWindow = slot.tasks.filter(
+    (other) => isSameVersion(other) && endedItself(other) && other.meta.updatedAt > windowStart,
+  );
+  return exitedInWindow.length <= MaxAttempts;
+}
+
+/** Creates the next task of a slot. It gets the service's present spec, unless `oldTemplateAfter` keeps it on an older spec. */
+function createSuccessor(builder: ServicePlanBuilder, slot: Slot, predecessor: Task): void {
+  const { view, service, now } = builder;
+  const oldTemplate = oldTemplateAfter(builder, slot, predecessor);
+  const keepsOldSpec = oldTemplate !== undefined;
+  const hasExited = endedItself(predecessor);
+
+  const isUpdateStep = isReplacedByUpdate(builder, slot, predecessor);
+  // If the update's own task was stopped before it ever ran, its successor continues that step of the update.
+  const continuesUpdateStep =
+    !keepsOldSpec &&
+    updateVersionOf(predecessor) === service.specVersion &&
+    !hasExited &&
+    predecessor.runningAt === undefined;
+
+  const startAfter = hasExited ? startAfterEnd(predecessor, now) : predecessor.startAfter;
+  const isDelayed = startAfter !== undefined && startAfter > now && !isUpdateStep;
+
+  // The restart count begins anew with each version of the service.
+  const isSameVersion = keepsOldSpec || builder.isCurrent(predecessor);
+  const restartsSoFar = (predecessor.restarts ?? 0) + (hasExited ? 1 : 0);
+  const restarts = isSameVersion ? restartsSoFar : 0;
+
+  // The recent exits outlast a version that only changes the scale or the labels, because that does not end a restart loop.
+  const inheritsExits = keepsOldSpec || !builder.isDirty(predecessor);
+  const exits = inheritsExits ? exitsPassedOn(view, predecessor, now) : undefined;
+
   const extras = {
-    replaces: last.id,
-    ...(startAfter !== undefined && startAfter > now && !isUpdateStep && { startAfter }),
-    ...((isUpdateStep || continuesStep) && { byUpdate: true }),
+    replaces: predecessor.id,
+    ...(isDelayed && { startAfter }),
+    ...((isUpdateStep || continuesUpdateStep) && { byUpdate: true }),
     ...(restarts > 0 && { restarts }),
     ...(exits && { exits }),
   };
@@ -239,7 +255,7 @@ const oldTemplateAfter = (
  * Reports whether a running update would replace the task anyway. Its successor is then a step of that update, and starts without a
  * restart delay.
  */
-const isOvertaken = (builder: ServicePlanBuilder, slot: Slot, task: Task): boolean =>
+const isReplacedByUpdate = (builder: ServicePlanBuilder, slot: Slot, task: Task): boolean =>
   isActive(builder.service) &&
   builder.isDirty(task) &&
   oldTemplateAfter(builder, slot, task) === undefined;
@@ -265,17 +281,25 @@ export function promote(builder: ServicePlanBuilder, slot: Slot): void {
     (t) => isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state),
   );
   for (const task of slot.tasks.slice(lastStartedIndex + 1)) {
-    if (task.desired !== 'ready' || isTerminal(task.status.state)) continue;
-    const writerWait = writerWaitIn(builder.view, slot);
-    if ((task.startAfter ?? 0) > builder.now) {
-      builder.wake(task.startAfter ?? 0);
-      builder.note({ kind: 'restart-delay' });
-    } else if (writerWait !== undefined) builder.note(writerWait);
-    else if (mustWait(builder, slot, task)) {
-      builder.wake(endOfWait(builder, task));
-      builder.note({ kind: 'old-task-stopping' });
-    } else if (hasBackupTurn(builder, task))
-      builder.patch(slot, task, { desired: wantedAs(builder.service) });
+    const isWaitingToStart = task.desired === 'ready' && !isTerminal(task.status.state);
+    if (isWaitingToStart) startOrNoteWait(builder, slot, task);
+  }
+}
+
+/** Lets a prepared task start, or records the first reason why it must wait. */
+function startOrNoteWait(builder: ServicePlanBuilder, slot: Slot, task: Task): void {
+  const writerWait = writerWaitIn(builder.view, slot);
+  const delayEnd = task.startAfter ?? 0;
+  if (delayEnd > builder.now) {
+    builder.wake(delayEnd);
+    builder.note({ kind: 'restart-delay' });
+  } else if (writerWait !== undefined) {
+    builder.note(writerWait);
+  } else if (awaitsOldTask(builder, slot, task)) {
+    builder.wake(endOfWait(builder, task));
+    builder.note({ kind: 'old-task-stopping' });
+  } else if (hasBackupTurn(builder, task)) {
+    builder.patch(slot, task, { desired: wantedAs(builder.service) });
   }
 }
 
@@ -299,7 +323,7 @@ const endOfWait = ({ service }: ServicePlanBuilder, { meta }: Task): number =>
  * Reports whether an earlier task of the slot may still run, and the wait for it is not over. Its last report
  * does not matter, because the task may have started since.
  */
-function mustWait(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean {
+function awaitsOldTask(builder: ServicePlanBuilder, slot: Slot, task: Task): boolean {
   if (task.replaces === undefined) return false;
   if (builder.now >= endOfWait(builder, task)) return false;
   return slot.tasks.some(

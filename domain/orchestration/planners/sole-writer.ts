@@ -7,6 +7,8 @@
  * - Such a task keeps its slot's successors waiting even if the service is scaled meanwhile.
  * - A probe that could not run is no evidence against the task.
  * - `start-first` and the policy `prefer` allow two writers, and a drain of the node overrides the probes.
+ *
+ * Planners call `writerWaitOf`. The leader sends the probes from `writerProbes`, and stores their results with `writersProbed`.
  */
 import type { TaskProbe } from '../sessions/stopped-node.ts';
 import { probesTo } from '../sessions/unreachable-node.ts';
@@ -32,54 +34,22 @@ import {
 } from '../volume-placement/claims.ts';
 import { pinnedPathsOf, writtenPathsOf } from '../volume-placement/host-paths.ts';
 
-/** Reports whether a volume's data may be on another machine. Any `device` counts, because not every network file system is known. */
-function mayBeShared(view: View, slot: Claimant, mount: Mount): boolean {
-  const { Type, Source = '', VolumeOptions } = mount;
-  const { Name: driver, Options: options } = VolumeOptions?.DriverConfig ?? {};
-  if (Type === 'cluster') return true;
-  if (Type !== 'volume' || options?.['type'] === 'tmpfs') return false;
-  if (options?.['device'] !== undefined) return true;
-  if (Source === '') return false;
-  const home = view.get('home', stableName(Source, slot));
-  return (
-    !isNodeLocal(driver, options) ||
-    home?.isShared === true ||
-    home?.copies.some(({ isOnNetwork }) => isOnNetwork) === true
-  );
+/** Returns why the task must not be replaced, unless the probes have shown that it has stopped. */
+export function writerWaitOf(view: View, task: Task): Reason | undefined {
+  const main = ownerOrSelf(view, task);
+  if (probeResultOf(view, main) === 'silent' || !isSoleWriter(view, main)) return undefined;
+  return { kind: 'sole-writer', node: hostOfNode(view, task.nodeId) };
 }
 
-/** Reports whether the slot writes to storage that other nodes may reach. A bind mount counts unless it was reported as a local disk. */
-function writesSharedStorage(view: View, slot: Claimant, nodeId: string): boolean {
-  const service = view.service(slot.serviceId);
-  if (service === undefined || volumePolicyOf(view, service) === 'prefer') return false;
-  const localPaths = view.get('hostPaths', slot.serviceName)?.paths ?? [];
-  const isLocal = (path: string): boolean =>
-    localPaths.some((one) => one.nodeId === nodeId && one.path === path);
-  return (
-    writtenPathsOf(slot).some(({ path }) => !isLocal(path)) ||
-    listIn<Mount>(slot.spec.ContainerSpec?.Mounts).some(
-      (mount) => !mount.ReadOnly && mayBeShared(view, slot, mount),
-    )
-  );
-}
+/** Returns why no task of the slot may start: an old task that cannot be stopped may still write. This wait has no time limit. */
+export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
+  tasks
+    .filter(isStopping)
+    .map((task) => writerWaitOf(view, task))
+    .find((wait) => wait !== undefined);
 
-/** Reports whether a later task of the slot has run, so that waiting for this one would prevent nothing. */
-const isSuperseded = (view: View, { id, serviceId, slot, meta }: Task): boolean =>
-  [...view.tasksOfService(serviceId)].some(
-    (other) =>
-      other.id !== id &&
-      other.slot === slot &&
-      other.runningAt !== undefined &&
-      other.meta.createdAt > meta.createdAt,
-  );
-
-/** Reports whether the replica waits for this node anyway. That ends when its volume is given up, or gets a home on another node. */
-const isPinnedToItsNode = (view: View, task: Task): boolean =>
-  pinnedPathsOf(view, task).length > 0 ||
-  localClaimsOf(view, task).some(
-    ({ name, isPinned }) =>
-      isPinned && homesOf(view.get('home', name)).some(({ nodeId }) => nodeId === task.nodeId),
-  );
+/** Returns the owner of a sidecar, because a sidecar starts and stops with it. Any other task is returned itself. */
+const ownerOrSelf = (view: View, task: Task): Task => view.task(task.owner?.id ?? '') ?? task;
 
 /** Reports whether the task was started on a node that has since fallen silent, and must not run twice. */
 function isSoleWriter(view: View, task: Task): boolean {
@@ -91,8 +61,9 @@ function isSoleWriter(view: View, task: Task): boolean {
   const service = view.service(task.serviceId);
   if (service === undefined) return false;
   // A task that has responded as the only replica remains the sole writer, even if the service has been scaled since.
-  if (service.spec.Mode.Replicated?.Replicas !== 1 && probeResultOf(view, task) !== 'responded')
-    return false;
+  const isOnlyReplica =
+    service.spec.Mode.Replicated?.Replicas === 1 || probeResultOf(view, task) === 'responded';
+  if (!isOnlyReplica) return false;
   if (service.spec.UpdateConfig?.Order === 'start-first') return false;
   if (volumePolicyOf(view, service) === 'prefer') return false;
   if (isPinnedToItsNode(view, task)) return false;
@@ -110,22 +81,54 @@ function probeResultOf(view: View, { id, nodeId }: Task): 'responded' | 'silent'
   return responds === false ? 'silent' : 'unknown';
 }
 
-/** Returns the owner of a sidecar, because a sidecar starts and stops with it. Any other task is returned itself. */
-const mainOf = (view: View, task: Task): Task => view.task(task.owner?.id ?? '') ?? task;
+/** Reports whether the replica waits for this node anyway. That ends when its volume is given up, or gets a home on another node. */
+const isPinnedToItsNode = (view: View, task: Task): boolean =>
+  pinnedPathsOf(view, task).length > 0 ||
+  localClaimsOf(view, task).some(
+    ({ name, isPinned }) =>
+      isPinned && homesOf(view.get('home', name)).some(({ nodeId }) => nodeId === task.nodeId),
+  );
 
-/** Returns why the task must not be replaced, unless the probes have shown that it has stopped. */
-export function writerWaitOf(view: View, task: Task): Reason | undefined {
-  const main = mainOf(view, task);
-  if (probeResultOf(view, main) === 'silent' || !isSoleWriter(view, main)) return undefined;
-  return { kind: 'sole-writer', node: hostOfNode(view, task.nodeId) };
+/** Reports whether a later task of the slot has run, so that waiting for this one would prevent nothing. */
+const isSuperseded = (view: View, { id, serviceId, slot, meta }: Task): boolean =>
+  [...view.tasksOfService(serviceId)].some(
+    (other) =>
+      other.id !== id &&
+      other.slot === slot &&
+      other.runningAt !== undefined &&
+      other.meta.createdAt > meta.createdAt,
+  );
+
+/** Reports whether the slot writes to storage that other nodes may reach. A bind mount counts unless it was reported as a local disk. */
+function writesSharedStorage(view: View, slot: Claimant, nodeId: string): boolean {
+  const service = view.service(slot.serviceId);
+  if (service === undefined || volumePolicyOf(view, service) === 'prefer') return false;
+  const localPaths = view.get('hostPaths', slot.serviceName)?.paths ?? [];
+  const isLocal = (path: string): boolean =>
+    localPaths.some((one) => one.nodeId === nodeId && one.path === path);
+  return (
+    writtenPathsOf(slot).some(({ path }) => !isLocal(path)) ||
+    listIn<Mount>(slot.spec.ContainerSpec?.Mounts).some(
+      (mount) => !mount.ReadOnly && mayBeShared(view, slot, mount),
+    )
+  );
 }
 
-/** Returns why no task of the slot may start: an old task that cannot be stopped may still write. This wait has no time limit. */
-export const writerWaitIn = (view: View, { tasks }: Slot): Reason | undefined =>
-  tasks
-    .filter(isStopping)
-    .map((task) => writerWaitOf(view, task))
-    .find((wait) => wait !== undefined);
+/** Reports whether a volume's data may be on another machine. Any `device` counts, because not every network file system is known. */
+function mayBeShared(view: View, slot: Claimant, mount: Mount): boolean {
+  const { Type, Source = '', VolumeOptions } = mount;
+  const { Name: driver, Options: options } = VolumeOptions?.DriverConfig ?? {};
+  if (Type === 'cluster') return true;
+  if (Type !== 'volume' || options?.['type'] === 'tmpfs') return false;
+  if (options?.['device'] !== undefined) return true;
+  if (Source === '') return false;
+  const home = view.get('home', stableName(Source, slot));
+  return (
+    !isNodeLocal(driver, options) ||
+    home?.isShared === true ||
+    home?.copies.some(({ isOnNetwork }) => isOnNetwork) === true
+  );
+}
 
 /** Reports whether the slot has a sole writer on a silent node that still responds to probes. */
 export const hasRespondingWriter = (view: View, { tasks }: Slot): boolean =>
@@ -180,13 +183,15 @@ export function writersProbed(
   const node = view.node(probed.id);
   const absence = node && absenceOf(node);
   if (absence === undefined || absence.since !== absenceOf(probed)?.since) return [];
-  const known = absence.writers ?? {};
-  // A writer counts as running if it responds now, or if it has responded before and has been silent for less than the grace period.
-  const verdicts = [...silentMs].map(([id, ms]): [string, boolean] => [
-    id,
-    ms === undefined || (known[id] === true && ms < limits.outageGraceMs),
-  ]);
-  if (verdicts.every(([id, responds]) => known[id] === responds)) return [];
+  const storedVerdicts = absence.writers ?? {};
+  const countsAsRunning = (taskId: string, silentForMs: number | undefined): boolean => {
+    if (silentForMs === undefined) return true;
+    const hasRespondedBefore = storedVerdicts[taskId] === true;
+    return hasRespondedBefore && silentForMs < limits.outageGraceMs;
+  };
+  const verdicts = [...silentMs].map(([id, ms]) => [id, countsAsRunning(id, ms)] as const);
+  const isUnchanged = verdicts.every(([id, isRunning]) => storedVerdicts[id] === isRunning);
+  if (isUnchanged) return [];
   const writers = Object.fromEntries(verdicts);
   return [patchNode(probed.id, { absence: { ...absence, writers } })];
 }

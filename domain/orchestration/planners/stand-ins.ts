@@ -41,12 +41,12 @@ export function standInsFor(
   );
   if (unhealthyLower.length === 0 || !hasInterchangeableReplicas(view, service)) return [];
   const waiting = unhealthyLower.flatMap(wantedOf).filter(isWaiting);
-  const score = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
-  const standIns = higher
+  const candidates = higher
     .filter((slot) => !isIdle(slot) && hasRun(slot))
-    .filter((slot) => !blocksUpdate(builder, slot, waiting, higher))
-    .sort((a, b) => score(b) - score(a))
-    .slice(0, unhealthyLower.length);
+    .filter((slot) => !blocksUpdate(builder, slot, waiting, higher));
+  // Healthy slots are preferred, and then those that at least run.
+  const score = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
+  const standIns = candidates.sort((a, b) => score(b) - score(a)).slice(0, unhealthyLower.length);
   if (standIns.length === 0) return [];
   builder.note({ kind: 'stand-in' }, standIns.length);
   if (unhealthyLower.flatMap(wantedOf).some((task) => !isBlocked(task)))
@@ -76,6 +76,7 @@ function isReliable(builder: ServicePlanBuilder, task: Task): boolean {
 const hasRun = ({ tasks }: Slot): boolean =>
   tasks.some(({ runningAt, replaces }) => runningAt !== undefined || replaces !== undefined);
 
+/** Reports whether the task makes no progress: it stays on a node that is down, or it was refused a node or an address. */
 const isBlocked = (task: Task): boolean =>
   task.isStranded === true || (isWaiting(task) && task.status.err !== undefined);
 
@@ -90,17 +91,17 @@ function blocksUpdate(
   const outdated = wantedOf(slot).find((task) => builder.isDirty(task));
   if (outdated === undefined) return false;
   const { nodeId } = outdated;
-  const all = [...view.tasksOfNode(nodeId)];
-  // These tasks would remain on the node without the higher slots.
-  const others = all.filter(
-    ({ id }) => !higher.some(({ tasks }) => tasks.some((t) => t.id === id)),
-  );
-  // A waiting task counts only if it could use this node: it is not pinned, or it is pinned here.
-  return waiting
-    .filter(
-      (task) => !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined,
-    )
-    .some((task) => !fitsBeside(view, task, nodeId, all) && fitsBeside(view, task, nodeId, others));
+  const tasksOnNode = [...view.tasksOfNode(nodeId)];
+  const isInHigherSlot = ({ id }: Task): boolean =>
+    higher.some(({ tasks }) => tasks.some((task) => task.id === id));
+  const withoutHigherSlots = tasksOnNode.filter((task) => !isInHigherSlot(task));
+  // A task may use this node if it is not pinned, or if it is pinned here.
+  const mayUseNode = (task: Task): boolean =>
+    !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined;
+  const fitsOnlyWithoutHigherSlots = (task: Task): boolean =>
+    !fitsBeside(view, task, nodeId, tasksOnNode) &&
+    fitsBeside(view, task, nodeId, withoutHigherSlots);
+  return waiting.filter(mayUseNode).some(fitsOnlyWithoutHigherSlots);
 }
 
 function fitsBeside(view: View, task: Task, nodeId: string, present: readonly Task[]): boolean {

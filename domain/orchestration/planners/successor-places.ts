@@ -1,3 +1,5 @@
+// Predicts whether the replacement ("successor") of a task on a node that is down would get another node. `hold.ts` leaves the task where
+// it is if not. The prediction runs the scheduler's filters on a private copy of the nodes' load, and stores nothing.
 import type { Node, Service, Task } from '../../model/objects.ts';
 import { templateOf } from '../../model/template.ts';
 import { isLeaving, preemptionTest } from '../scheduler/displace.ts';
@@ -31,17 +33,17 @@ export class SuccessorPlaces {
   readonly #results = new Map<string, boolean>();
 
   constructor(view: View, now: number) {
-    [this.#view, this.#now] = [view, now];
+    this.#view = view;
+    this.#now = now;
   }
 
   /** Reports whether the task's successor fits on one of the candidates, if need be after a preemption, and claims that capacity. */
   claim(service: Service, task: Task, isCandidate: (node: Node) => boolean): boolean {
     return this.#results.getOrInsertComputed(task.id, () => {
+      // During a canary phase, or a database's paused update, the successor keeps the spec of the task that it replaces.
       const keepsVersion = isGated(service) || keepsOldVersions(service);
-      const successor = {
-        ...placeholderTask(service, 0, this.#now),
-        ...(keepsVersion && templateOf(task)),
-      };
+      const placeholder = placeholderTask(service, 0, this.#now);
+      const successor = keepsVersion ? { ...placeholder, ...templateOf(task) } : placeholder;
       const search = this.#searches.getOrInsertComputed(groupKey(successor), () =>
         this.#searchFor(successor),
       );
@@ -59,12 +61,11 @@ export class SuccessorPlaces {
       ? [...view.list('task')].filter((one) => !isLeaving(one) && !mayPreempt(one))
       : [];
     const nodes = loadedNodes(view, rivals);
-    // The plans of other lost tasks may have counted on the same capacity, so their successors are placed first: on their preassigned
-    // node, or on any if their node ID is ''.
-    for (const one of rivals.filter(isNewSuccessor))
-      place({ successor: one, filters: filtersFor(one, view), nodes }, ({ id }) =>
-        [id, ''].includes(one.nodeId),
-      );
+    // The plans of other lost tasks may have counted on the same capacity, so their successors are placed first.
+    for (const rival of rivals.filter(isNewSuccessor)) {
+      const mayRunOn = ({ id }: Node): boolean => rival.nodeId === '' || rival.nodeId === id;
+      place({ successor: rival, filters: filtersFor(rival, view), nodes }, mayRunOn);
+    }
     return { successor, filters: filtersFor(successor, view), nodes };
   }
 }

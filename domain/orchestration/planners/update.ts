@@ -1,3 +1,16 @@
+// Rolling updates and rollbacks (swarm-compat §4.7). `beginUpdate` counts the slots to update, and `advanceUpdate` updates a few of them
+// in each plan. The progress is stored in the tasks (`byUpdate`, `runningAt`) and in the service (`updateStatus`, `updateProgress`), so
+// any leader can continue an update.
+//
+// Terms:
+// - A slot is one replica with its successive tasks. A "steady" slot has one task, which needs no restart or update.
+// - A "dirty" task is outdated. A "wanted" task has not been told to stop.
+// - A "step" is the task that an update has created in a slot. It is "pending" until it runs or fails.
+// - "Gates" are the pre-update job, the canaries and the URL check, which must pass before the other slots are updated.
+//
+// In an update, a slot is first "due", then "busy" until its step and the update delay are over, and then done. While it has both its
+// new and its old task, it is "halfway". If another update begins at that moment and the new task also fits its spec, the later update
+// continues with that task.
 import type { Task } from '../../model/objects.ts';
 import { isIdle, newestOf, runs, type Slot, wantedOf } from '../replicas/slot.ts';
 import { isMemberSpec } from '../../spec/labels/quorum.ts';
@@ -21,42 +34,33 @@ import {
 } from './update-state.ts';
 import { hasFailedForGood, isStepPending, nodeWaitOf, ranAt, stepOf } from './update-steps.ts';
 
-/**
- * Rolling updates and rollbacks (swarm-compat §4.7) as functions of the store. Their progress is in the tasks (`byUpdate`,
- * `runningAt`) and in the service (`updateStatus`, `updateProgress`), so any leader can continue them.
- *
- * A "step" is the task that an update has created in a slot. A "steady" slot has one task that needs no restart or update. "Gates" are the
- * pre-update job, the canaries and the URL check, which must pass before the other slots are updated.
- * A slot is one replica with its successive tasks. A "dirty" task is outdated, and a "wanted" task has not been told to stop.
- * A slot is "halfway" if it has both a new and an old wanted task. It was "left halfway" if an earlier update created that new task, and
- * its step is "begun" if that task has yet to run. A slot is "due" until it has a step, and "busy" until the step and its delay are over.
- */
-
 /** Starts the update that a new spec requires. The command that set the spec has cleared the status. */
 export function beginUpdate(builder: ServicePlanBuilder, slots: readonly Slot[]): void {
   const { service } = builder;
-  const { updateProgress: progress, updateStatus } = service;
-  // Only a new update continues here, or an active one whose slots are not counted yet, such as a rollback that has just begun.
-  if (updateStatus !== undefined && (!isActive(service) || (progress?.total ?? 0) > 0)) return;
+  const { updateProgress: progress } = service;
+  const isNewUpdate = service.updateStatus === undefined;
+  // A rollback that has just begun is already active, but its slots are not counted yet.
+  const isCounted = (progress?.total ?? 0) > 0;
+  if (!isNewUpdate && (!isActive(service) || isCounted)) return;
+  const total = countSlotsToUpdate(builder, slots);
+  if (isNewUpdate && (total > 0 || isUnprepared(builder)))
+    setStatus(builder, 'updating', 'update in progress');
+  if (total > 0) builder.patchService({ updateProgress: { failed: 0, ...progress, total } });
+  else if (isNewUpdate && progress?.hasPassed) builder.patchService({ updateProgress: undefined });
+}
+
+/** Counts the slots that take part in the update: those that are outdated or halfway, and those that already have a canary. */
+function countSlotsToUpdate(builder: ServicePlanBuilder, slots: readonly Slot[]): number {
   const slotsToUpdate = new Set(
     slots.filter((slot) => needsUpdate(builder, slot) || isHalfway(builder, slot)),
   );
-  if (isGated(service))
+  if (isGated(builder.service))
     for (const slot of builder.slots.values()) if (canaryIn(builder, slot)) slotsToUpdate.add(slot);
-  const total = slotsToUpdate.size;
-  if (updateStatus === undefined && (total > 0 || isUnprepared(builder)))
-    setStatus(builder, 'updating', 'update in progress');
-  if (total > 0) builder.patchService({ updateProgress: { failed: 0, ...progress, total } });
-  else if (updateStatus === undefined && progress?.hasPassed)
-    builder.patchService({ updateProgress: undefined });
+  return slotsToUpdate.size;
 }
 
 /**
  * Updates the next slots, as parallelism and delay allow, and completes the update after the last one.
- * - First, steps in progress are finished, even if the update is paused. A paused update does nothing more.
- * - `isOpen` means that the registry, the update window and the pre-update job allow new steps. The canaries then limit the fresh slots.
- * - The waiting slots are updated, begun slots first, as far as parallelism or a replicated database's rule allows.
- * - If no slot waits, the update is stopped if it is stuck, and otherwise completed after the monitor period.
  * @param unsteadySlots the slots that are not steady
  */
 export function advanceUpdate(
@@ -66,41 +70,52 @@ export function advanceUpdate(
 ): void {
   const rollout = rolloutOf(builder.service);
   const startFirst = startsFirst(builder.view, builder.service);
+
+  // 1. Finish the steps in progress, even if the update is paused.
   monitorCanaries(builder);
   for (const slot of unsteadySlots) {
     if (isActive(builder.service)) takeOver(builder, slot);
     finishStep(builder, slot, startFirst);
   }
   if (isPaused(builder.service)) return builder.note({ kind: 'update-paused' });
-  // The slots that are due split into those whose step an earlier update has begun, and fresh ones. Only the fresh ones wait for gates.
+
+  // 2. Find the slots that are due. An earlier update may have begun some of them; the others are fresh.
+  const due = new Set(
+    unsteadySlots.filter((slot) => isDue(builder, slot, startFirst) && !awaitsNode(builder, slot)),
+  );
   const begun: Slot[] = [];
   const fresh: Slot[] = [];
-  const due = new Set(
-    unsteadySlots.filter(
-      (slot) =>
-        isDue(builder, slot, startFirst) &&
-        !wantedOf(slot).some((task) => nodeWaitOf(builder, task)),
-    ),
-  );
-  for (const slot of due) (isBegun(builder, slot) ? begun : fresh).push(slot);
+  for (const slot of due) {
+    if (isBegun(builder, slot)) begun.push(slot);
+    else fresh.push(slot);
+  }
   const busyCount = slots.filter((slot) => !due.has(slot) && isBusy(builder, slot, rollout)).length;
-  const isOpen =
-    (fresh.length === 0 && !isUnprepared(builder)) ||
-    mayTakeMore(builder, Math.max(1, fresh.length));
-  const next = isOpen ? canariesFirst(builder, fresh.sort(downFirst(builder))) : [];
-  const waiting = [...begun.sort(downFirst(builder)), ...next];
-  // The members of a replicated database take turns by their own rule, instead of `--update-parallelism`.
-  const inTurn = isMemberSpec(builder.service.spec)
-    ? membersInTurn(builder, slots, waiting)
-    : waiting.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busyCount));
-  for (const slot of inTurn) {
+
+  // 3. Queue them. Only fresh slots must wait for the registry, the update window and the gates.
+  const hasNothingToStart = fresh.length === 0 && !isUnprepared(builder);
+  const mayProceed = hasNothingToStart || advancePreconditions(builder, Math.max(1, fresh.length));
+  const admitted = mayProceed ? canariesFirst(builder, fresh.sort(downFirst(builder))) : [];
+  const queue = [...begun.sort(downFirst(builder)), ...admitted];
+
+  // 4. Update the next batch. The members of a replicated database take turns by their own rule, instead of `--update-parallelism`.
+  const batch = isMemberSpec(builder.service.spec)
+    ? membersInTurn(builder, slots, queue)
+    : queue.slice(0, Math.max(0, parallelismOf(builder.view, builder.service) - busyCount));
+  for (const slot of batch) {
     if (builder.isFull) return builder.wake(builder.now);
     updateSlot(builder, slot, startFirst);
   }
-  if (waiting.length > 0) builder.note({ kind: 'update-queued' }, waiting.length);
-  else if (isOpen && isActive(builder.service) && !stopIfStuck(builder, slots, rollout))
-    completeInTime(builder, slots, rollout);
+  if (queue.length > 0) return builder.note({ kind: 'update-queued' }, queue.length);
+
+  // 5. Nothing is queued, so end the update if that is possible.
+  if (!mayProceed || !isActive(builder.service)) return;
+  const wasStopped = stopIfStuck(builder, slots, rollout);
+  if (!wasStopped) completeInTime(builder, slots, rollout);
 }
+
+/** Reports whether the update must leave the slot alone, because its node cannot stop the old task now. */
+const awaitsNode = (builder: ServicePlanBuilder, slot: Slot): boolean =>
+  wantedOf(slot).some((task) => nodeWaitOf(builder, task));
 
 /**
  * Stops an update that tolerates failures but can never end, and returns whether it was stopped. That happens if a new task has failed and
@@ -125,7 +140,7 @@ function stopIfStuck(
  * Reports whether the registry, the update window and the pre-update job allow updating more slots. Rollbacks ignore windows.
  * It also starts the pre-update job when that is due, and records in the plan why `count` slots wait.
  */
-function mayTakeMore(builder: ServicePlanBuilder, count: number): boolean {
+function advancePreconditions(builder: ServicePlanBuilder, count: number): boolean {
   const { service, wallNow: now } = builder;
   if (awaitsRegistry(builder, count)) return false;
   if (isRollback(service) || isWindowOpen(service, now)) return advanceJobBefore(builder, count);
@@ -159,27 +174,28 @@ const isHalfway = (builder: ServicePlanBuilder, slot: Slot): boolean =>
 
 /** Reports whether the slot still has to be updated. With start-first, slots that an earlier update left halfway are in progress. */
 const isDue = (builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): boolean =>
-  needsUpdate(builder, slot) || (!startFirst && leftHalfway(builder, slot) !== undefined);
+  needsUpdate(builder, slot) || (!startFirst && inheritedTaskOf(builder, slot) !== undefined);
 
-/** Returns the new task of an earlier, unfinished update if it fits the present spec, so that this update can continue with it. */
-function leftHalfway(builder: ServicePlanBuilder, slot: Slot): Task | undefined {
+/** Returns the new task of a slot that an earlier update left halfway, if it fits the present spec. This update continues with it. */
+function inheritedTaskOf(builder: ServicePlanBuilder, slot: Slot): Task | undefined {
   const current = currentOf(builder, slot);
-  const isLeft = current?.specVersion !== builder.service.specVersion;
-  return isLeft && oldOf(builder, slot) !== undefined ? current : undefined;
+  const isOfEarlierUpdate = current?.specVersion !== builder.service.specVersion;
+  return isOfEarlierUpdate && oldOf(builder, slot) !== undefined ? current : undefined;
 }
 
 /** Makes a task of an earlier update a step of this one, watched by its monitor. */
 function takeOver(builder: ServicePlanBuilder, slot: Slot): void {
-  const left = leftHalfway(builder, slot);
+  const inherited = inheritedTaskOf(builder, slot);
+  if (inherited === undefined || !isStepPending(inherited)) return;
   const { specVersion } = builder.service;
-  if (left !== undefined && isStepPending(left) && updateVersionOf(left) !== specVersion)
-    builder.patch(slot, left, { byUpdate: true, takenOverBy: specVersion });
+  if (updateVersionOf(inherited) !== specVersion)
+    builder.patch(slot, inherited, { byUpdate: true, takenOverBy: specVersion });
 }
 
 /** Reports whether an earlier update has begun this slot's step. Such steps run in any case, so they count towards parallelism first. */
 function isBegun(builder: ServicePlanBuilder, slot: Slot): boolean {
-  const left = leftHalfway(builder, slot);
-  return left !== undefined && isStepPending(left);
+  const inherited = inheritedTaskOf(builder, slot);
+  return inherited !== undefined && isStepPending(inherited);
 }
 
 /** Returns a comparator that sorts slots without a running task first. */
@@ -191,24 +207,23 @@ const byKey = ({ key: a }: Slot, { key: b }: Slot): number => (a < b ? -1 : a > 
 
 /** Updates one slot. Stop-first prepares the new task while the old one stops; start-first stops the old one when the new one runs. */
 function updateSlot(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
-  const left = leftHalfway(builder, slot);
-  if (left !== undefined) return stopOldTask(builder, slot, left);
-  const old = wantedOf(slot);
-  const last = old.at(-1) ?? newestOf(slot);
-  const waitsForOldTask = !startFirst || old.length === 0;
-  builder.create(slot, {
-    byUpdate: true,
-    ...(waitsForOldTask && last !== undefined && { replaces: last.id }),
-  });
-  if (!startFirst) for (const task of old) builder.shutdown(slot, task);
+  const inherited = inheritedTaskOf(builder, slot);
+  if (inherited !== undefined) return stopOldTask(builder, slot, inherited);
+  const oldTasks = wantedOf(slot);
+  const predecessor = oldTasks.at(-1) ?? newestOf(slot);
+  const waitsForOldTask = !startFirst || oldTasks.length === 0;
+  // A task with `replaces` starts only after that task has stopped.
+  const wait = waitsForOldTask && predecessor !== undefined ? { replaces: predecessor.id } : {};
+  builder.create(slot, { byUpdate: true, ...wait });
+  if (!startFirst) for (const task of oldTasks) builder.shutdown(slot, task);
 }
 
 /** Stops the old task of a slot if the new one runs or need not run first, even while the update is paused. */
 function finishStep(builder: ServicePlanBuilder, slot: Slot, startFirst: boolean): void {
   const current = currentOf(builder, slot);
   if (current === undefined) return;
-  const mayWait = startFirst || current === leftHalfway(builder, slot);
-  if (current.status.state === 'running' || !mayWait) stopOldTask(builder, slot, current);
+  const mustRunFirst = startFirst || current === inheritedTaskOf(builder, slot);
+  if (current.status.state === 'running' || !mustRunFirst) stopOldTask(builder, slot, current);
 }
 
 /** Stops the old task in favour of `current`. */
@@ -261,9 +276,10 @@ function completeInTime(
   builder.note({ kind: 'update-monitored' });
 }
 
-/** Returns the tasks that can hold up the end of an update. Paused nodes keep their tasks of global services, as in Swarm. */
+/** Returns the tasks that can hold up the end of an update. A global service does not wait for paused nodes or stranded tasks. */
 const awaitedTasks = ({ view, slots }: ServicePlanBuilder): readonly Task[] =>
   [...slots.values()].flatMap((slot) => {
+    // Only a global service's slots have a node ID as their key.
     const node = view.node(String(slot.key));
     const isExempt = node && (node.spec.Availability === 'pause' || newestOf(slot)?.isStranded);
     return isExempt ? [] : wantedOf(slot);

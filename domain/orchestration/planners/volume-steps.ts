@@ -1,3 +1,6 @@
+// The calls ("steps") that bring a CSI volume to the state that `plan-volume.ts` has planned. A volume is created, published (attached)
+// to a node, unmounted there (`leave`), unpublished (detached), and finally removed. The leader gets the next steps from `stepsToBegin`,
+// and stores each result with `stepDone` or `stepFailed`.
 import { limits } from '../../common/limits.ts';
 import type { ClusterVolume, VolumeInfo, VolumePublication } from '../../model/volume.ts';
 import type { Labels } from '../../model/spec.ts';
@@ -40,14 +43,19 @@ export function stepsToBegin(
   running: readonly VolumeStep[],
   mayTry: (step: VolumeStep) => boolean = () => true,
 ): readonly VolumeStep[] {
-  let isBusy = running.some(isOfController);
-  return stepsOf(volume).filter((step) => {
-    if (running.some((one) => isSameStep(one, step)) || !mayTry(step)) return false;
-    if (step.do === 'leave') return view.node(step.nodeId)?.status.state !== 'down';
-    if (isBusy) return false;
-    isBusy = true;
-    return true;
-  });
+  let isControllerBusy = running.some(isOfController);
+  const steps: VolumeStep[] = [];
+  for (const step of stepsOf(volume)) {
+    const isRunning = running.some((one) => isSameStep(one, step));
+    if (isRunning || !mayTry(step)) continue;
+    if (step.do === 'leave') {
+      if (view.node(step.nodeId)?.status.state !== 'down') steps.push(step);
+    } else if (!isControllerBusy) {
+      isControllerBusy = true;
+      steps.push(step);
+    }
+  }
+  return steps;
 }
 
 /** Reports whether this step is still to be done for the volume. */
@@ -100,8 +108,9 @@ export function stepFailed(
   if (volume === undefined || !isDue(volume, step)) return [];
   const error = reason.slice(0, limits.pluginErrorLengthMax);
   const nodeId = nodeOfStep(step);
-  const known = nodeId === '' ? volume : volume.publications.find((one) => one.nodeId === nodeId);
-  if (known?.error === error) return [];
+  // The error is stored on the node's publication, or on the volume itself if the step has no node.
+  const target = nodeId === '' ? volume : volume.publications.find((one) => one.nodeId === nodeId);
+  if (target?.error === error) return [];
   const publications = volume.publications.map((one) =>
     one.nodeId === nodeId ? { ...one, error } : one,
   );
