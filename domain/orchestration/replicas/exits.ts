@@ -16,6 +16,36 @@ import { isIdle, newestOf, type Slot, slotsOf, wantedOf } from './slot.ts';
 // - `exitsIn(slot)`: `exitsAfter` for the task that represents the slot now.
 // A task "ended by itself" (`endedItself`) if it completed, failed or was rejected, and not during its node's outage. Only that is an exit.
 
+/** Returns the health of the replica in a slot: a `state`, how long that state has lasted (`forMs`), and the exits of any restart loop. */
+export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
+  const task = currentIn(slot);
+  const node = view.node(task?.nodeId ?? '');
+  const exits = exitsIn(slot);
+  const isRunning = task?.status.state === 'running';
+  const replica = {
+    isWanted: !isIdle(slot),
+    isRunning,
+    since: isRunning ? (task.runningAt ?? task.meta.updatedAt) : notRunningSince(slot),
+    exits,
+    downSince: downSince(node),
+    delayMs: restartDelayMs(task?.spec),
+    hasAttempts: hasAttempts(slot),
+  };
+  const health = healthOf(replica, now);
+
+  // The exits do not show a task that keeps running while its health check fails.
+  if (task && isUnhealthy(task) && ['up', 'recovering'].includes(health.state))
+    return { ...health, state: 'unhealthy', forMs: now - notRunningSince(slot) };
+  if (health.state !== 'up') return health;
+
+  // The uptime counts at most from the last recovery of the health check. If the replica has crashed before, it also counts at most from
+  // its node's return after an outage, because a returning node is ready before it reports which containers have exited.
+  const hasCrashed = exits.at(-1)?.state === 'failed';
+  const nodeReturnedAt = hasCrashed ? node?.backAt : undefined;
+  const upSince = Math.max(nodeReturnedAt ?? -Infinity, task?.recoveredAt ?? -Infinity);
+  return { ...health, forMs: Math.min(health.forMs, now - upSince) };
+}
+
 /** Describes an ended task's exit. The task's last update counts as the time of the exit. `ranMs` is 0 if the task never ran. */
 const exitOf = ({ status, runningAt, meta }: Task): TaskExit =>
   compact({
@@ -75,43 +105,10 @@ export function notRunningSince({ tasks }: Slot): number {
 /** Reports whether a job's slot is still within its `MaxAttempts`. With a `Window`, a job can be retried beyond that, even for ever. */
 export function hasAttempts(slot: Slot): boolean {
   const { run, restarts = 0, spec } = currentIn(slot) ?? {};
-  // Only a job's tasks have a `run`. Without `MaxAttempts`, -1 makes the comparison false.
-  return run !== undefined && restarts <= (spec?.RestartPolicy?.MaxAttempts || -1);
-}
-
-/**
- * Returns the health of the replica in a slot: a `state`, how long that state has lasted (`forMs`), and the exits of any restart loop.
- * `healthOf` derives these from the slot's exits and its current task. Two corrections follow:
- * - A replica that would be `up` or `recovering` is `unhealthy` if its task keeps running while the health check fails.
- * - The uptime of a replica that is `up` counts at most from its last recovery from a failing health check (`recoveredAt`). If the last
- *   exit was a failure, the uptime also counts at most from the node's return after an outage (`backAt`).
- */
-export function healthIn(view: Pick<View, 'node'>, slot: Slot, now: number): Health {
-  const {
-    status,
-    meta,
-    runningAt = meta?.updatedAt ?? now,
-    recoveredAt = -Infinity,
-    spec,
-    nodeId = '',
-  } = currentIn(slot) ?? {};
-  const node = view.node(nodeId);
-  const exits = exitsIn(slot);
-  const isRunning = status?.state === 'running';
-  const since = isRunning ? runningAt : notRunningSince(slot);
-  const policy = { delayMs: restartDelayMs(spec), hasAttempts: hasAttempts(slot) };
-  const health = healthOf(
-    { isWanted: !isIdle(slot), isRunning, since, exits, downSince: downSince(node), ...policy },
-    now,
-  );
-  if (status && isUnhealthy({ status }) && ['up', 'recovering'].includes(health.state))
-    return { ...health, state: 'unhealthy', forMs: now - notRunningSince(slot) };
-  if (health.state !== 'up') return health;
-  // A returning node is ready before it reports which containers exited during its outage. So if the replica has crashed before, its
-  // uptime counts only from the node's return.
-  const backAt = exits.at(-1)?.state === 'failed' ? node?.backAt : undefined;
-  const upSince = Math.max(backAt ?? -Infinity, recoveredAt);
-  return { ...health, forMs: Math.min(health.forMs, now - upSince) };
+  const isJobTask = run !== undefined;
+  const maxAttempts = spec?.RestartPolicy?.MaxAttempts;
+  if (!isJobTask || !maxAttempts) return false;
+  return restarts <= maxAttempts;
 }
 
 /** Returns the exits of the slot's restart loop, or an empty list if the slot is not in a restart loop. */

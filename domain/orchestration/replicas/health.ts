@@ -1,4 +1,9 @@
-// The one rule for a replica's health. Callers add only how long a state must last. All times are the leader's, never a node's.
+// Derives a replica's health from whether it runs and from its last exits. All of natswarm uses this one rule (`healthOf`); callers only
+// add how long a state must last. All times are from the leader's clock, never a node's.
+//
+// - A "fault" is an exit that indicates a problem: a failure, or a clean exit after a very short run.
+// - A "restart loop" is three faults within ten minutes. It ends when a task "outlives" them, by running twice as long as the last one.
+// - Some services exit cleanly and are restarted on purpose, like a cron job. These "regular runs" are healthy.
 
 import type { Spec } from '../../model/docker-api.ts';
 import type { TaskExit } from '../../model/objects.ts';
@@ -51,6 +56,66 @@ export interface Health {
   readonly loop: readonly TaskExit[];
 }
 
+/** Returns a replica's health. Its clock stops when its node goes down, because nobody would report an exit. */
+export function healthOf(replica: Replica, now: number): Health {
+  const health = reportedHealthOf(replica, now);
+  const needsNode = health.state !== 'ended' && health.state !== 'resting';
+  if (replica.downSince === undefined || !needsNode) return health;
+  return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
+}
+
+/**
+ * Returns a replica's health from its last reports, as if its node were up. The first state that applies wins:
+ * - `ended`: no task of the replica should run.
+ * - `restart-loop`: it has `failuresMin` recent faults, has not outlived them, and is not a job with attempts left.
+ * - `up` or `resting`: it exits cleanly and restarts regularly, and its next run is on time.
+ * - `down`: it does not run.
+ * - `recovering`: it runs, but not yet twice as long as the task that crashed early.
+ * - `up`: it runs.
+ */
+function reportedHealthOf(replica: Replica, now: number): Health {
+  const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
+  const exits = replica.exits.slice(-failuresMin);
+  const faults = exits.filter((exit) => isRecent(exit, now) && isFaultWith(delayMs, exit));
+  const forMs = Math.max(0, now - since);
+  const hasRecovered = isRunning && outlives(forMs, exits);
+  const isInLoop = faults.length >= failuresMin && !hasRecovered && !hasAttempts;
+  const loop = isInLoop ? faults : [];
+
+  if (!isWanted) return { state: 'ended', forMs, loop };
+  if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
+  const regularForMs = regularRunsForMs(replica, exits, now);
+  if (regularForMs !== undefined)
+    return { state: isRunning ? 'up' : 'resting', forMs: regularForMs, loop };
+  if (!isRunning) return { state: 'down', forMs, loop };
+
+  const { state: lastExitState, ranMs: lastRunMs = 0 } = exits.at(-1) ?? {};
+  const hasCrashedEarly =
+    faults.length > 0 && lastExitState === 'failed' && lastRunMs < earlyCrashMs;
+  const mayCrashAgain = hasCrashedEarly && forMs < 2 * lastRunMs;
+  return { state: mayCrashAgain ? 'recovering' : 'up', forMs, loop };
+}
+
+const isRecent = ({ at }: TaskExit, now: number): boolean => now - at < failureWindowMs;
+
+/** Returns how long the replica has been making regular runs, ms. Returns undefined if it makes none, or if its next run is late. */
+function regularRunsForMs(
+  { isRunning, since, delayMs }: Replica,
+  exits: readonly TaskExit[],
+  now: number,
+): number | undefined {
+  const lastFaultIndex = exits.findLastIndex((exit) => isFaultWith(delayMs, exit));
+  const cleanExits = exits.slice(lastFaultIndex + 1);
+  const firstCleanExit = cleanExits[0];
+  if (firstCleanExit === undefined) return undefined;
+  // Without a long restart delay, one clean exit proves nothing: it may be that of a server whose node was shut down.
+  const isRegular =
+    delayMs >= scheduleDelayMs || cleanExits.filter((exit) => isRecent(exit, now)).length > 1;
+  const pauseMs = (isRunning ? since : now) - (exits.at(-1)?.at ?? 0);
+  const isOnTime = pauseMs < delayMs + shortRunMs;
+  return isRegular && isOnTime ? now - firstCleanExit.at + firstCleanExit.ranMs : undefined;
+}
+
 /** Reports whether a run of this length shows that the cause of the exits before it is gone. */
 export function outlives(runMs: number, exits: readonly TaskExit[]): boolean {
   const { state, ranMs = 0 } = exits.at(-1) ?? {};
@@ -84,53 +149,6 @@ export function withExit(
 /** Returns when the series of exits began, ms, which may be before the oldest exit in the list. Returns undefined for an empty list. */
 export const seriesStartOf = (exits: readonly TaskExit[]): number | undefined =>
   exits.at(-1)?.seriesSince ?? exits[0]?.at;
-
-/** Returns a replica's health. Its clock stops when its node goes down, because nobody would report an exit. */
-export function healthOf(replica: Replica, now: number): Health {
-  const health = reportedHealthOf(replica, now);
-  const needsNode = health.state !== 'ended' && health.state !== 'resting';
-  if (replica.downSince === undefined || !needsNode) return health;
-  return { ...reportedHealthOf(replica, replica.downSince), state: 'unknown' };
-}
-
-/**
- * Returns a replica's health from its last reports, as if its node were up. The first state that applies wins:
- * - `ended`: no task of the replica should run.
- * - `restart-loop`: it has `failuresMin` recent faults, has not outlived them, and is not a job with attempts left.
- * - `up` or `resting`: it exits cleanly and restarts regularly, and its next run is on time.
- * - `down`: it does not run.
- * - `recovering`: it runs, but not yet twice as long as the task that crashed early.
- * - `up`: it runs.
- */
-function reportedHealthOf(replica: Replica, now: number): Health {
-  const { isWanted, isRunning, since, delayMs, hasAttempts } = replica;
-  const exits = replica.exits.slice(-failuresMin);
-  const isSchedule = delayMs >= scheduleDelayMs;
-  const isFault = (exit: TaskExit): boolean => isFaultWith(delayMs, exit);
-  const isRecent = ({ at }: TaskExit): boolean => now - at < failureWindowMs;
-  const faults = exits.filter(isRecent).filter(isFault);
-  const { state: lastExitState, ranMs = 0, at: endedAt = 0 } = exits.at(-1) ?? {};
-  const forMs = Math.max(0, now - since);
-  const hasRecovered = isRunning && outlives(forMs, exits);
-  const loop = faults.length < failuresMin || hasRecovered || hasAttempts ? [] : faults;
-  if (!isWanted) return { state: 'ended', forMs, loop };
-  if (loop[0]) return { state: 'restart-loop', forMs: now - loop[0].at, loop };
-  // These are the clean exits since the last fault. A replica that exits and restarts regularly is healthy if its next run is on time.
-  const cleanExits = exits.slice(exits.findLastIndex(isFault) + 1);
-  // a single clean exit may be that of a server whose node was shut down
-  const isRegular = isSchedule || cleanExits.filter(isRecent).length > 1;
-  if (cleanExits[0] && isRegular && (isRunning ? since : now) - endedAt < delayMs + shortRunMs)
-    return {
-      state: isRunning ? 'up' : 'resting',
-      forMs: now - cleanExits[0].at + cleanExits[0].ranMs,
-      loop,
-    };
-  if (!isRunning) return { state: 'down', forMs, loop };
-  // After an early crash, the replica is `recovering` until it has run twice as long as the task that crashed.
-  const mayCrash =
-    faults.length > 0 && lastExitState === 'failed' && ranMs < earlyCrashMs && forMs < 2 * ranMs;
-  return { state: mayCrash ? 'recovering' : 'up', forMs, loop };
-}
 
 /** Reports whether the replica is up, or rests between regular runs. */
 export const isHealthyReplica = ({ state }: Health): boolean =>

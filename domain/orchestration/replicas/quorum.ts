@@ -7,6 +7,8 @@
  * 4. After a leader change or an outage, nobody relies on a member until its node has had the time to report it.
  *
  * In this file, "cluster" means one database's cluster, not the swarm, and `quorum` is that cluster's name from the label.
+ * A backup "holds" a member while it keeps the member's container frozen or stopped.
+ * `membersOf` lists a cluster's members with their state, and `stopObstacle` applies the rule to an operation such as a reboot.
  */
 import { limits } from '../../common/limits.ts';
 import { majorityOf } from '../../common/majority.ts';
@@ -111,13 +113,7 @@ export function membersIn(
   const { Name, Mode } = service.spec;
   return slots.map((slot) => {
     const nodeId = slot.tasks.findLast((task) => task.nodeId !== '')?.nodeId ?? '';
-    const isRunning = slot.tasks.some(
-      (task) =>
-        task.status.state === 'running' &&
-        isWanted(task.desired) &&
-        !task.displaced &&
-        !isLostWith(view.node(task.nodeId), task),
-    );
+    const isRunning = slot.tasks.some((task) => mayBeServing(view, task));
     const name = Mode.Replicated?.Replicas === 1 ? Name : `${Name}.${slot.key}`;
     const health = healthIn(view, slot, now);
     const reportDueAt = reportDueAtOf(view.node(nodeId), currentIn(slot));
@@ -125,6 +121,13 @@ export function membersIn(
     return { ...member, absence: absenceOf(view, member) };
   });
 }
+
+/** Reports whether the task runs, is not about to be stopped, and has not been lost with its node. */
+const mayBeServing = (view: View, task: Task): boolean =>
+  task.status.state === 'running' &&
+  isWanted(task.desired) &&
+  !task.displaced &&
+  !isLostWith(view.node(task.nodeId), task);
 
 /**
  * Returns until when the node may still report that the task has exited, ms. A node is ready as soon as it reconnects, and only then
@@ -151,6 +154,7 @@ function slotsOfMembers(view: View, service: Service): readonly Slot[] {
   return slots;
 }
 
+/** Returns why the member is not up, as text that follows its name, or undefined if it is up. */
 function absenceOf(view: View, member: Omit<QuorumMember, 'absence'>): string | undefined {
   const { nodeId, slot, health, isRunning } = member;
   const node = view.node(nodeId);
@@ -222,13 +226,20 @@ export function stopObstacle(
 export function canRefill(view: View, volume: string): boolean {
   const quorums = [...quorumsUsing(view, [volume])];
   const hasMajority = (quorum: string): boolean => {
-    const changedAt = servicesOfQuorum(view, quorum)
-      .flatMap(({ id }) => [...view.tasksOfService(id)])
-      .flatMap((task) => [task, view.node(task.nodeId) ?? task])
-      .reduce((latest, { meta }) => Math.max(latest, meta.updatedAt), 0);
-    const members = membersOf(view, quorum, changedAt);
-    const others = members.filter((one) => isUp(one) && !usesAnyOf(view, one, [volume]));
-    return others.length >= majorityOf(members.length);
+    const members = membersOf(view, quorum, lastChangeOf(view, quorum));
+    const upPeers = members.filter((one) => isUp(one) && !usesAnyOf(view, one, [volume]));
+    return upPeers.length >= majorityOf(members.length);
   };
   return quorums.length > 0 && quorums.every(hasMajority);
+}
+
+/** Returns when a task of the cluster, or the node of such a task, was last changed, ms. */
+function lastChangeOf(view: View, quorum: string): number {
+  let changedAt = 0;
+  for (const service of servicesOfQuorum(view, quorum))
+    for (const task of view.tasksOfService(service.id)) {
+      const nodeChangedAt = view.node(task.nodeId)?.meta.updatedAt ?? 0;
+      changedAt = Math.max(changedAt, task.meta.updatedAt, nodeChangedAt);
+    }
+  return changedAt;
 }
