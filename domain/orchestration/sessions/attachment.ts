@@ -15,55 +15,6 @@ import type { Context, View } from '../../store/view.ts';
 import { isTerminal } from '../../common/task-state.ts';
 
 /**
- * Returns the IPv4 address that corresponds to the requested `--ip` and `--ip6`, which are separated by a space. Throws Docker's
- * error for an address outside the network.
- */
-function addressFor(network: Network, requested: string): string {
-  const { spec } = network;
-  const subnets = addressRanges(network);
-  const all = requested.split(' ').map((address) => {
-    const ipv4 = address.includes(':') ? ipv4Of(subnets, address) : undefined;
-    checkAddress(network, ipv4 ?? address);
-    return ipv4 ?? address;
-  });
-  // A container's IPv6 address is derived from its IPv4 address, so both flags must mean the same one. '' requests any address.
-  const [first = '', second = first] = all;
-  if (first === second) return first;
-  const other = ipv6Of(subnets, first) ?? 'no IPv6 address';
-  throw daemonFault(
-    'InvalidArgument',
-    `on network ${spec.Name}, ${other} belongs to ${first}: leave --ip or --ip6 out`,
-  );
-}
-
-function checkAddress(network: Network, address: string): void {
-  if (address === '') return;
-  const number = ipv4Number(address);
-  const subnets = addressRanges(network);
-  const isWithin = ({ subnet, range = subnet }: AddressRange): boolean => {
-    const block = ipv4Block(range);
-    return block !== undefined && number !== undefined && isIn(block, number);
-  };
-  const errors = [
-    ...(number === undefined && !address.includes(':') ? [`invalid IPv4 address: ${address}`] : []),
-    ...(subnets.some(isWithin)
-      ? []
-      : [`no configured subnet or ip-range contain the IP address ${address}`]),
-    ...(subnets.some(({ gateway }) => gateway === address)
-      ? [`the IP address ${address} is the gateway's`]
-      : []),
-  ];
-  if (errors.length === 0) return;
-  const lines = errors.length === 1 ? errors : errors.map((error) => `* ${error}`);
-  throw daemonFault(
-    'InvalidArgument',
-    [`invalid config for network ${network.spec.Name}: invalid endpoint settings:`, ...lines].join(
-      '\n',
-    ),
-  );
-}
-
-/**
  * Creates an attachment: a placeholder task that reserves addresses on swarm networks for a standalone container (`docker run
  * --network`). The result is the task's ID. Throws a `Fault` with Docker's text for a network that is not attachable.
  */
@@ -107,4 +58,52 @@ export function attachmentFor(
     desired: 'running',
   } as const;
   return { changes: [{ op: 'put', kind: 'task', object }], result: id };
+}
+
+/**
+ * Returns the IPv4 address that corresponds to the requested `--ip` and `--ip6`, which are separated by a space. Throws Docker's
+ * error for an address outside the network.
+ */
+function addressFor(network: Network, requested: string): string {
+  const { spec } = network;
+  const subnets = addressRanges(network);
+  const all = requested.split(' ').map((address) => {
+    const ipv4 = address.includes(':') ? ipv4Of(subnets, address) : undefined;
+    checkAddress(network, ipv4 ?? address);
+    return ipv4 ?? address;
+  });
+  // A container's IPv6 address is derived from its IPv4 address, so both flags must mean the same one. '' requests any address.
+  const [first = '', second = first] = all;
+  if (first === second) return first;
+  const other = ipv6Of(subnets, first) ?? 'no IPv6 address';
+  throw daemonFault(
+    'InvalidArgument',
+    `on network ${spec.Name}, ${other} belongs to ${first}: leave --ip or --ip6 out`,
+  );
+}
+
+/** Throws Docker's error, with all reasons, if a container cannot have this address on the network. '' requests any address. */
+function checkAddress(network: Network, address: string): void {
+  if (address === '') return;
+  const number = ipv4Number(address);
+  const subnets = addressRanges(network);
+  const isWithin = ({ subnet, range = subnet }: AddressRange): boolean => {
+    const block = ipv4Block(range);
+    return block !== undefined && number !== undefined && isIn(block, number);
+  };
+  const errors: string[] = [];
+  if (number === undefined && !address.includes(':'))
+    errors.push(`invalid IPv4 address: ${address}`);
+  if (!subnets.some(isWithin))
+    errors.push(`no configured subnet or ip-range contain the IP address ${address}`);
+  if (subnets.some(({ gateway }) => gateway === address))
+    errors.push(`the IP address ${address} is the gateway's`);
+  if (errors.length === 0) return;
+  const lines = errors.length === 1 ? errors : errors.map((error) => `* ${error}`);
+  throw daemonFault(
+    'InvalidArgument',
+    [`invalid config for network ${network.spec.Name}: invalid endpoint settings:`, ...lines].join(
+      '\n',
+    ),
+  );
 }

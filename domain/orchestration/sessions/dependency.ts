@@ -63,24 +63,7 @@ export function dependencyFor(
   return response;
 }
 
-/** Returns the spec from which a node creates a network. A plugin's network gets the options and subnets allocated for it. */
-const specForNode = ({ spec, plugin }: Network): NetworkSpec =>
-  plugin === undefined
-    ? spec
-    : {
-        ...spec,
-        Options: plugin.options ?? {},
-        IPAM: {
-          ...spec.IPAM,
-          Config: [...plugin.ranges, ...plugin.ranges.flatMap(({ ipv6 }) => ipv6 ?? [])].map(
-            ({ subnet, gateway }) => ({
-              Subnet: subnet,
-              Gateway: gateway,
-            }),
-          ),
-        },
-      };
-
+/** Returns the requested dependency, or undefined if it does not exist or the task does not use it. */
 function resolveDependency(
   view: View,
   task: Task,
@@ -94,14 +77,14 @@ function resolveDependency(
     return network && { data: JSON.stringify(specForNode(network)) };
   }
   if (kind === 'volume') {
-    const isOwn = task.volumes?.some((one) => one.id === id) === true;
-    const volume = isOwn ? view.get('volume', id) : undefined;
+    const isUsedByTask = task.volumes?.some((one) => one.id === id) === true;
+    const volume = isUsedByTask ? view.get('volume', id) : undefined;
     return volume && { data: JSON.stringify(nodeVolumeOf(view, volume, task.nodeId)) };
   }
-  const isNeeded = referencesOf(spec.ContainerSpec).some(
+  const isUsedByTask = referencesOf(spec.ContainerSpec).some(
     (one) => one.kind === kind && one.id === id,
   );
-  const found = isNeeded ? view.get(kind, id)?.spec : undefined;
+  const found = isUsedByTask ? view.get(kind, id)?.spec : undefined;
   if (found === undefined) return undefined;
   const { Data: data, Driver, Templating } = found;
   const content =
@@ -109,4 +92,15 @@ function resolveDependency(
       ? { data }
       : { driver: Driver.Name, request: secretRequestOf(found, task) };
   return { ...content, ...(Templating && { isTemplate: true }) };
+}
+
+/** Returns the spec from which a node creates a network. A plugin's network gets the options and subnets allocated for it. */
+function specForNode({ spec, plugin }: Network): NetworkSpec {
+  if (plugin === undefined) return spec;
+  const ipv6Ranges = plugin.ranges.flatMap(({ ipv6 }) => ipv6 ?? []);
+  const Config = [...plugin.ranges, ...ipv6Ranges].map(({ subnet, gateway }) => ({
+    Subnet: subnet,
+    Gateway: gateway,
+  }));
+  return { ...spec, Options: plugin.options ?? {}, IPAM: { ...spec.IPAM, Config } };
 }

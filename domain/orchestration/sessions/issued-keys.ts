@@ -1,6 +1,9 @@
-// Tracks the public keys for which a node got certificates. A node can prove one of them to rejoin the swarm
-// (docs/internals/pki.md, "The way back"). `isTold` marks a key that is known only from the node's own description.
-// A key is "spent" once the node has rejoined with it; `spentOn` is the new key that the node requested then.
+// Tracks the public keys for which a node got certificates. A node that proves that it has one of them may rejoin the swarm
+// (docs/internals/pki.md, "The way back"). Each request names two keys: the node has the "proven" key, and wants a certificate for the
+// "requested" key.
+//
+// - A key can be used to rejoin only once. It is then "spent", and its `spentOn` is the key that was requested with it.
+// - `isTold` marks a key that is known only from the node's own description, and not from a certificate request.
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import type { IssuedKey } from '../../model/issued-key.ts';
@@ -41,33 +44,33 @@ export function keysAfterRenewal(
   provenKey: string | undefined,
   now: number,
 ): readonly IssuedKey[] | 'unchanged' {
-  const known = issuedKeys(node);
+  const recorded = issuedKeys(node);
   refuseSpent(node, requestedKey, provenKey);
-  const current =
-    provenKey === undefined || provenKey === requestedKey
-      ? [requestedKey]
-      : [provenKey, requestedKey];
+  const isKeyChange = provenKey !== undefined && provenKey !== requestedKey;
+  const keysInUse = isKeyChange ? [provenKey, requestedKey] : [requestedKey];
   const isRecent = ({ seenAt }: IssuedKey, ms: number): boolean => now - seenAt < ms;
+
   // A repeated request needs no write while the same keys are the newest ones, and less than half of their retention has passed.
-  const last = known.slice(-current.length);
+  const newest = recorded.slice(-keysInUse.length);
   const isAlreadyRecorded =
-    last.length === current.length &&
-    last.every(
-      (one, i) => one.key === current[i] && isRecent(one, limits.issuedKeyRetentionMs / 2),
+    newest.length === keysInUse.length &&
+    newest.every(
+      (entry, i) => entry.key === keysInUse[i] && isRecent(entry, limits.issuedKeyRetentionMs / 2),
     );
   if (isAlreadyRecorded) return 'unchanged';
-  const former = known.filter(
-    (one) =>
-      !current.includes(one.key) &&
-      one.isTold !== true &&
-      isRecent(one, limits.issuedKeyRetentionMs),
+
+  const former = recorded.filter(
+    (entry) =>
+      !keysInUse.includes(entry.key) &&
+      entry.isTold !== true &&
+      isRecent(entry, limits.issuedKeyRetentionMs),
   );
-  if (former.length + current.length > limits.issuedKeysMax)
+  if (former.length + keysInUse.length > limits.issuedKeysMax)
     throw new Fault(
       'Unavailable',
       `node ${node.id} requested ${former.length} keys within ${limits.issuedKeyRetentionMs / 1_000} s; it gets the next one after that time`,
     );
-  return [...former, ...current.map((key) => refreshedKey(known, key, now))];
+  return [...former, ...keysInUse.map((key) => refreshedKey(recorded, key, now))];
 }
 
 /**
@@ -110,10 +113,13 @@ export const unknownKey = (): Fault =>
 
 /** Throws if the request reuses a key with which the node has already rejoined. */
 function refuseSpent(node: Node, requestedKey: string, provenKey: string | undefined): void {
-  const isSpent = ({ key, spentOn }: IssuedKey): boolean =>
-    spentOn !== undefined &&
-    ((key === provenKey && spentOn !== requestedKey) || key === requestedKey);
-  if (issuedKeys(node).some(isSpent))
+  const isReused = ({ key, spentOn }: IssuedKey): boolean => {
+    if (spentOn === undefined) return false;
+    if (key === requestedKey) return true;
+    // A spent key may be proven again only to repeat the same request.
+    return key === provenKey && spentOn !== requestedKey;
+  };
+  if (issuedKeys(node).some(isReused))
     throw new Fault(
       'PermissionDenied',
       `node ${node.id} has already used this key to rejoin, and got a new one; leave, and join as a new node`,

@@ -6,15 +6,19 @@ import { isDrill, isProxyNetwork } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 import { taskStateRank } from '../../common/task-state.ts';
 
-/** Adds the fields that a task's node needs, and that are not stored with the task. */
+/** Returns a task as it is sent to its node, with the fields that the node needs and that are not stored with the task. */
 export function withNodeFields(view: View, stored: Task): Task {
-  const mayPull = taskStateRank[stored.status.state] < taskStateRank.running;
-  const logLimit = mayPull ? logLimitIn(view.cluster()?.spec.Labels ?? {}) : undefined;
-  const limited = logLimit ? { ...stored, logLimit } : stored;
-  const task: Task = isDrill(view) ? { ...limited, isDrill: true } : limited;
-  const credentials = mayPull ? credentialsFor(view, task) : {};
-  const isProxied = task.addresses?.some(({ networkId }) => isProxyNetwork(view, networkId));
-  if (Object.keys(credentials).length === 0 && !isProxied) return task;
-  const proxyRole = task.serviceId === view.get('proxy', proxyId)?.serviceId ? 'proxy' : 'backend';
-  return { ...task, ...credentials, ...(isProxied && { proxyRole }) };
+  let task = stored;
+  // The log limit and the registry credentials are needed only until the container runs.
+  const hasYetToRun = taskStateRank[stored.status.state] < taskStateRank.running;
+  const logLimit = hasYetToRun ? logLimitIn(view.cluster()?.spec.Labels ?? {}) : undefined;
+  if (logLimit) task = { ...task, logLimit };
+  if (isDrill(view)) task = { ...task, isDrill: true };
+  const credentials = hasYetToRun ? credentialsFor(view, task) : {};
+  if (Object.keys(credentials).length > 0) task = { ...task, ...credentials };
+  // A task on a network of the HTTPS proxy is either the proxy itself, or one of its backends.
+  const isOnProxyNetwork = task.addresses?.some(({ networkId }) => isProxyNetwork(view, networkId));
+  if (!isOnProxyNetwork) return task;
+  const isProxy = task.serviceId === view.get('proxy', proxyId)?.serviceId;
+  return { ...task, proxyRole: isProxy ? 'proxy' : 'backend' };
 }

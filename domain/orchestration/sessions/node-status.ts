@@ -1,3 +1,14 @@
+// The changes to a stored node when it connects (`nodeReady`), misses heartbeats (`nodesSilent`), stops (`nodeStops`) or leaves
+// (`nodeLeft`). A "hello" is the message that opens an agent's session.
+//
+// A node that is down keeps its tasks for a grace period. Afterwards it is "given up", and its tasks may be replaced. In a "mass failure",
+// half of the nodes or more fall silent together. They are then given up one by one, each at its own "eviction time".
+//
+// These fields of a node that is down record this:
+// - `absence.reason` and `absence.since`: why and since when it is down.
+// - `absence.until`: until when it keeps all its tasks, whatever their labels.
+// - `absence.graceFrom`: when the tasks' own grace periods begin.
+// - `heldUntil`: when the next grace period of any of its tasks ends. It is absent once the node is given up.
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import type { Node, NodeDescription } from '../../model/objects.ts';
@@ -12,12 +23,6 @@ import { isTerminal } from '../../common/task-state.ts';
 import { preservedKeyFields } from './issued-keys.ts';
 import { absenceOf, isGivenUp } from '../../model/node-state.ts';
 import { heldUntil, flapCooldownMs, withOutage } from './outages.ts';
-
-// The changes to a stored node when it connects, stops, or misses heartbeats. A "hello" is the message that opens an agent's session.
-// A node that is down keeps its tasks until `heldUntil`; after that it is "given up", and its tasks may be replaced.
-// `Node.absence` records why and since when a node is down. Its `until` is how long the node keeps all tasks regardless of their labels,
-// and its `graceFrom` is when the tasks' own grace periods begin. In a "mass failure", half of the nodes or more fall silent together.
-// Those nodes are given up one by one, so each node waits for its turn.
 
 /** Handles a node's hello: marks the node as ready and stores its description. Returns no change if nothing is new. */
 export function nodeReady(
@@ -135,48 +140,66 @@ export function nodesSilent(
   const nodes = nodeIds
     .map((id) => view.node(id))
     .filter((node): node is Node => node !== undefined && !isDeclaredSilent(node));
-  /** Returns the fields that keep the node's tasks in place. `until` is the earliest eviction, or undefined if no task is kept. */
-  const holdFields = (node: Node, reason: Absence['reason'], until: number | undefined) => {
-    const before = absenceOf(node);
-    // a node that alternates between silence and a dead engine cannot renew its grace periods for ever
-    const heardAt = Math.min(now - silentMs(node.id), before?.until ?? now);
-    // The tasks' grace periods begin at the last heartbeat. In a mass failure, the wait for the node's turn is added.
-    const graceFrom = heardAt + (reason === 'mass-failure' && until ? until - now : 0);
-    const absence = { since: now, ...before, reason, until: until ?? now, graceFrom };
-    // This assumes the default grace period. The node's plan corrects the time if labels set another one.
-    return absentFields(absence, until && Math.max(until, graceFrom + limits.outageGraceMs));
-  };
-  const stopped: Change[] = [];
-  const lost: Node[] = [];
+  const stoppedChanges: Change[] = [];
+  const failedNodes: Node[] = [];
   for (const node of nodes) {
     const until = stoppedUntil(view, node, now);
-    if (until === undefined) lost.push(node);
-    else
-      stopped.push(
-        patchNode(node.id, {
-          ...downFields(node, stoppedMessage),
-          ...holdFields(node, 'daemon-stopped', until),
-        }),
-      );
+    if (until === undefined) {
+      failedNodes.push(node);
+      continue;
+    }
+    const hold = holdFields(node, 'daemon-stopped', until, now, silentMs(node.id));
+    stoppedChanges.push(patchNode(node.id, { ...downFields(node, stoppedMessage), ...hold }));
   }
   // Tasks that were already given up while the engine did not respond get no second grace period.
   const hasTasksToKeepByNode = new Map(
-    lost.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
+    failedNodes.map((node) => [node.id, !isGivenUp(node) && hasTasks(view, node.id)]),
   );
   const evictionTimes = heldUntil(view.list('node'), hasTasksToKeepByNode, now, isSilent);
-  const failed = lost.map((node, i) => {
-    const evictionTime = evictionTimes[i];
-    const outage: Outage = {
-      at: now,
-      ...(evictionTime !== undefined && { givenUpAt: evictionTime }),
-    };
-    return patchNode(node.id, {
-      ...downFields(node),
-      ...holdFields(node, (evictionTime ?? now) > now ? 'mass-failure' : 'silent', evictionTime),
-      outages: withOutage(node.outages ?? [], outage),
-    });
+  const failedChanges = failedNodes.map((node, i) =>
+    nodeFailed(node, evictionTimes[i], now, silentMs(node.id)),
+  );
+  return [...stoppedChanges, ...failedChanges];
+}
+
+/** Returns the change that marks a node as down after an unplanned silence, and records the outage. */
+function nodeFailed(
+  node: Node,
+  evictionTime: number | undefined,
+  now: number,
+  silentForMs: number,
+): Change {
+  const outage: Outage =
+    evictionTime === undefined ? { at: now } : { at: now, givenUpAt: evictionTime };
+  const isEvictionDelayed = evictionTime !== undefined && evictionTime > now;
+  const reason = isEvictionDelayed ? 'mass-failure' : 'silent';
+  return patchNode(node.id, {
+    ...downFields(node),
+    ...holdFields(node, reason, evictionTime, now, silentForMs),
+    outages: withOutage(node.outages ?? [], outage),
   });
-  return [...stopped, ...failed];
+}
+
+/**
+ * Returns the fields that keep a silent node's tasks in place.
+ * @param until the earliest time at which the node may lose a task; undefined if it keeps none
+ */
+function holdFields(
+  node: Node,
+  reason: Absence['reason'],
+  until: number | undefined,
+  now: number,
+  silentForMs: number,
+): ReturnType<typeof absentFields> {
+  const earlierAbsence = absenceOf(node);
+  // An earlier absence caps this time. Otherwise a node that alternates between silence and a dead engine would keep its tasks for ever.
+  const lastHeardAt = Math.min(now - silentForMs, earlierAbsence?.until ?? now);
+  const evictionDelayMs = reason === 'mass-failure' && until ? until - now : 0;
+  const graceFrom = lastHeardAt + evictionDelayMs;
+  const absence = { since: now, ...earlierAbsence, reason, until: until ?? now, graceFrom };
+  // This assumes the default grace period. The node's plan corrects the time if labels set another one.
+  const graceEnd = until && Math.max(until, graceFrom + limits.outageGraceMs);
+  return absentFields(absence, graceEnd);
 }
 
 /** Reports whether the node was already declared silent. A node that is down only because of its engine can still fall silent. */

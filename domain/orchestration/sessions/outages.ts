@@ -42,26 +42,46 @@ export function heldUntil(
   now: number,
   isSilent: (nodeId: string) => boolean,
 ): readonly (number | undefined)[] {
-  let healthy = 0;
-  let lost = silent.size;
-  let lastGivenUpAt = Number.NEGATIVE_INFINITY;
-  for (const { id, status, outages } of nodes) {
-    if (silent.has(id)) continue;
-    const last = outages?.at(-1);
-    const isDown = status.state === 'down';
-    // A node that has been down for long is not part of this failure, and counts as neither lost nor healthy.
-    if (isDown && (last === undefined || last.at <= now - massWindowMs)) continue;
-    if (isDown) lastGivenUpAt = Math.max(lastGivenUpAt, last?.givenUpAt ?? lastGivenUpAt);
-    if (isDown || isSilent(id)) lost += 1;
-    else healthy += 1;
-  }
-  // The pause between two evictions. It is 0 unless this is a mass failure.
-  const stepMs = lost < massNodesMin || lost < healthy ? 0 : takeOverMs / Math.max(1, healthy);
-  let nextEvictionAt = stepMs === 0 ? now : Math.max(now, lastGivenUpAt + stepMs);
+  const { failedCount, healthyCount, lastEvictionAt } = surveyNodes(nodes, silent, now, isSilent);
+  const isMassFailure = failedCount >= massNodesMin && failedCount >= healthyCount;
+  const pauseMs = isMassFailure ? takeOverMs / Math.max(1, healthyCount) : 0;
+  let nextEvictionAt = isMassFailure ? Math.max(now, lastEvictionAt + pauseMs) : now;
   return Array.from(silent.values(), (hasTasks) => {
     if (!hasTasks) return undefined;
     const until = nextEvictionAt;
-    nextEvictionAt += stepMs;
+    nextEvictionAt += pauseMs;
     return until;
   });
+}
+
+/** The extent of the present failure. */
+interface NodeSurvey {
+  /** The nodes that are silent, or have recently been declared down. */
+  readonly failedCount: number;
+  readonly healthyCount: number;
+  /** The latest eviction time that any of the failed nodes already has, ms. */
+  readonly lastEvictionAt: number;
+}
+
+function surveyNodes(
+  nodes: Iterable<Node>,
+  silent: ReadonlyMap<string, boolean>,
+  now: number,
+  isSilent: (nodeId: string) => boolean,
+): NodeSurvey {
+  let healthyCount = 0;
+  let failedCount = silent.size;
+  let lastEvictionAt = Number.NEGATIVE_INFINITY;
+  for (const { id, status, outages } of nodes) {
+    if (silent.has(id)) continue;
+    if (status.state === 'down') {
+      const outage = outages?.at(-1);
+      // A node that has been down for long is not part of this failure, and counts as neither failed nor healthy.
+      if (outage === undefined || outage.at <= now - massWindowMs) continue;
+      lastEvictionAt = Math.max(lastEvictionAt, outage.givenUpAt ?? lastEvictionAt);
+      failedCount += 1;
+    } else if (isSilent(id)) failedCount += 1;
+    else healthyCount += 1;
+  }
+  return { failedCount, healthyCount, lastEvictionAt };
 }

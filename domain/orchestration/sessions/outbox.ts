@@ -1,3 +1,6 @@
+// Builds the messages ("parts") that tell one node about its tasks during one session. The session begins with the full set of the node's
+// tasks, split into parts of limited size. Later parts have only the tasks that have changed. To save bytes, the fields that all tasks of
+// a service version share (their "template") are sent once, and a task that has ended is sent without its spec.
 import { limits } from '../../common/limits.ts';
 import type { Task } from '../../model/objects.ts';
 import {
@@ -98,7 +101,8 @@ export class Outbox {
     if (!hasEndedOnNode(task)) return this.#takeLive(task, part);
     // A node that got the task in this session knows that it has ended. It needs the task again only to learn that it is
     // "evidence": a failed task that belongs to no slot, and is kept for its log.
-    return (wasSent && !task.isEvidence) || this.#takeEnded(task, part);
+    if (wasSent && !task.isEvidence) return true;
+    return this.#takeEnded(task, part);
   }
 
   #takeEnded(task: Task, part: Draft): boolean {
@@ -111,12 +115,12 @@ export class Outbox {
 
   #takeLive(task: Task, part: Draft): boolean {
     const key = templateKey(task);
-    const isNew = !this.#templateUseCounts.has(key) && !this.#earlierTemplates.has(key);
-    const own = ownPartOf(task);
-    if (!part.tryReserve(this.#input.sizeOf(own) + (isNew ? this.#sizeOfTemplate(task) : 0)))
-      return false;
-    if (isNew) part.templates.push(templateOf(task));
-    part.put.push(own);
+    const needsTemplate = !this.#templateUseCounts.has(key) && !this.#earlierTemplates.has(key);
+    const ownPart = ownPartOf(task);
+    const bytes = this.#input.sizeOf(ownPart) + (needsTemplate ? this.#sizeOfTemplate(task) : 0);
+    if (!part.tryReserve(bytes)) return false;
+    if (needsTemplate) part.templates.push(templateOf(task));
+    part.put.push(ownPart);
     if (!this.#sent.has(task.id)) {
       this.#sent.set(task.id, key);
       this.#templateUseCounts.set(key, (this.#templateUseCounts.get(key) ?? 0) + 1);
@@ -128,6 +132,7 @@ export class Outbox {
     return sizes.getOrInsertComputed(task.spec, () => this.#input.sizeOf(templateOf(task)));
   }
 
+  /** Records that the node no longer has the task, nor its template if no other task uses that. */
   #forget(id: string): void {
     const key = this.#sent.get(id) ?? '';
     this.#sent.delete(id);

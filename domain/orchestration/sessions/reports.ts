@@ -41,16 +41,21 @@ export function taskReports(
       isProgress(task, status, ctx.now) ||
       isHealthUpdate(view, task, status);
     if (!isUpdate) return unnamedVolumeChanges(task, status);
-    const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
-    const runningAt = task.runningAt ?? (status.state === 'running' ? ctx.now : undefined);
-    return patchOf('task', taskId, {
-      status: withPlausibleTime(withoutForeignContainer(view, nodeId, status), ctx.now),
-      ...(runningAt !== undefined && { runningAt }),
-      ...(hasRecovered && { recoveredAt: ctx.now }),
-      ...(isEndInOutage(view, task, status, ctx.now) && { endedInOutage: true }),
-    });
+    return statusChange(view, task, status, ctx.now);
   });
   return { changes, foreign };
+}
+
+/** Returns the change that stores a status. It also records when the task began to run or recovered, and whether an outage ended it. */
+function statusChange(view: View, task: Task, status: TaskStatus, now: number): Change {
+  const hasRecovered = isUnhealthy(task) && runsHealthy({ status });
+  const runningAt = task.runningAt ?? (status.state === 'running' ? now : undefined);
+  return patchOf('task', task.id, {
+    status: withPlausibleTime(withoutForeignContainer(view, task.nodeId, status), now),
+    ...(runningAt !== undefined && { runningAt }),
+    ...(hasRecovered && { recoveredAt: now }),
+    ...(isEndInOutage(view, task, status, now) && { endedInOutage: true }),
+  });
 }
 
 /**
@@ -95,18 +100,18 @@ const isProgress = (task: Task, status: TaskStatus, now: number): boolean =>
  */
 function isHealthUpdate(view: View, task: Task, status: TaskStatus): boolean {
   if (task.status.state !== 'running' || status.state !== 'running') return false;
-  // the label may have been removed since the check began to fail
+  // Only members keep running while unhealthy. So such a task counts even if its service has lost the label since.
   const isDatabaseMember =
-    [task, { status }].some(isUnhealthy) || quorumOfTask(view, task) !== undefined;
+    isUnhealthy(task) || isUnhealthy({ status }) || quorumOfTask(view, task) !== undefined;
   return isDatabaseMember && status.at > task.status.at;
 }
 
 /** Returns the change that adds a container's anonymous volumes. An upgraded node reports them once for a container that already runs. */
-function unnamedVolumeChanges({ id, status: known }: Task, status: TaskStatus): readonly Change[] {
+function unnamedVolumeChanges({ id, status: stored }: Task, status: TaskStatus): readonly Change[] {
   const { unnamedVolumes } = status.container ?? {};
-  if (!unnamedVolumes || !known.container || !lacksUnnamedVolumes(known, status)) return [];
-  const container = { ...known.container, unnamedVolumes };
-  return [patchOf('task', id, { status: { ...known, container } })];
+  if (!unnamedVolumes || !stored.container || !lacksUnnamedVolumes(stored, status)) return [];
+  const container = { ...stored.container, unnamedVolumes };
+  return [patchOf('task', id, { status: { ...stored, container } })];
 }
 
 /** Replaces a timestamp that is too far in the future with the manager's time, because it would sort the task after all others. */
