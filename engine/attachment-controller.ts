@@ -70,7 +70,7 @@ export class AttachmentController implements Controller {
   /** Waits for the container, which the client that requested the attachment is now creating. */
   async prepare(scope: AbortSignal): Promise<ContainerRun['container']> {
     const end = this.#engine.clock.now() + appearTimeoutMs;
-    // short at first, or a container that comes and goes quickly would be missed
+    // The first polls are frequent, so that a short-lived container is not missed.
     for (let polls = 1; this.#engine.clock.now() < end; polls++) {
       const [endpoint] = await this.#endpoints(scope);
       if (endpoint !== undefined) return createdOf(endpoint.id);
@@ -114,6 +114,7 @@ export class AttachmentController implements Controller {
     if (scope.aborted) throw abortedError();
   }
 
+  /** Finds the endpoints that belong to this attachment among those of all containers. */
   async #endpoints(scope: AbortSignal): Promise<readonly Endpoint[]> {
     const { docker, localNetworks: local } = this.#engine;
     const [containers, localNetworkNames]: readonly [ContainerInfo[], readonly string[]] =
@@ -121,16 +122,17 @@ export class AttachmentController implements Controller {
         docker.listContainers({ all: true, abortSignal: scope }),
         this.#localNetworkIds.length === 0 ? [] : local.named(this.#localNetworkIds),
       ]);
-    return containers.flatMap(({ Id, Labels, NetworkSettings }) => {
-      const isOwn =
+    const endpoints: Endpoint[] = [];
+    for (const { Id, Labels, NetworkSettings } of containers) {
+      const belongsToTask =
         Labels[attachmentLabel] === this.#task.id || this.#aliases.has(shortIdOf(Id) ?? '');
-      return Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([network, { IPAMConfig }]) =>
-        this.#addresses.has(IPAMConfig?.IPv4Address ?? '') ||
-        (isOwn && localNetworkNames.includes(network))
-          ? { id: Id, network }
-          : [],
-      );
-    });
+      for (const [network, { IPAMConfig }] of Object.entries(NetworkSettings?.Networks ?? {})) {
+        const hasTaskAddress = this.#addresses.has(IPAMConfig?.IPv4Address ?? '');
+        const isTaskOnLocalNetwork = belongsToTask && localNetworkNames.includes(network);
+        if (hasTaskAddress || isTaskOnLocalNetwork) endpoints.push({ id: Id, network });
+      }
+    }
+    return endpoints;
   }
 }
 

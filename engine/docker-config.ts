@@ -96,33 +96,20 @@ export function withParts(
   confines = false,
 ) {
   const { HostConfig } = body;
-  const own = (HostConfig.Mounts ?? []).map(({ Target }) => Target);
-  const taken = new Set([...own, ...files.flatMap((f) => (f.isDefault ? [] : f.target))]);
-  const shown = files.filter(({ isDefault, target }) => !isDefault || !taken.has(target));
-  // the engine labels only files in `Binds`, where a colon ends the path
+  const specMounts = HostConfig.Mounts ?? [];
+  const mountedFiles = withoutOverriddenDefaults(files, specMounts);
+  // The engine applies SELinux labels only to entries of `Binds`. Those cannot have a colon in their path, because it is the separator.
   const needsSelinuxLabel = ({ target }: ContainerFile): boolean =>
     confines && !target.includes(':');
-  const mounts = shown
-    .filter((file) => !needsSelinuxLabel(file))
-    .map(({ source, target, isWritable }) => ({
-      Type: 'bind' as const,
-      Source: source,
-      Target: target,
-      ReadOnly: isWritable !== true,
-    }));
-  const binds = shown
-    .filter(needsSelinuxLabel)
-    .map(
-      ({ source, target, isWritable }) =>
-        `${source}:${target}:${isWritable === true ? 'rw,z' : 'ro,Z'}`,
-    );
+  const fileMounts = mountedFiles.filter((file) => !needsSelinuxLabel(file)).map(bindMountOf);
+  const binds = mountedFiles.filter(needsSelinuxLabel).map(selinuxBindOf);
   const networks = Object.entries(endpoints).map(([name, one]) => [name, endpointBody(one)]);
   return {
     ...body,
     Env: nonEmpty([...(body.Env ?? []), ...env]),
     HostConfig: {
       ...HostConfig,
-      Mounts: nonEmpty([...(HostConfig.Mounts ?? []), ...mounts]),
+      Mounts: nonEmpty([...specMounts, ...fileMounts]),
       Binds: nonEmpty(binds),
       ...(engineDns && { Dns: engineDns.servers, DnsOptions: engineDns.options }),
       NetworkMode: Object.keys(endpoints)[0] ?? HostConfig.NetworkMode,
@@ -132,6 +119,27 @@ export function withParts(
     }),
   };
 }
+
+/** Drops the default files whose path is taken by a mount of the spec or by a file that is not a default. */
+function withoutOverriddenDefaults(
+  files: readonly ContainerFile[],
+  specMounts: readonly Mount[],
+): readonly ContainerFile[] {
+  const takenPaths = new Set(specMounts.map(({ Target }) => Target));
+  for (const { isDefault, target } of files) if (!isDefault) takenPaths.add(target);
+  return files.filter(({ isDefault, target }) => !isDefault || !takenPaths.has(target));
+}
+
+const bindMountOf = ({ source, target, isWritable }: ContainerFile): Mount => ({
+  Type: 'bind',
+  Source: source,
+  Target: target,
+  ReadOnly: isWritable !== true,
+});
+
+/** Returns a file's entry of `Binds`. The option `z` labels the file for all containers, and `Z` for this container only. */
+const selinuxBindOf = ({ source, target, isWritable }: ContainerFile): string =>
+  `${source}:${target}:${isWritable === true ? 'rw,z' : 'ro,Z'}`;
 
 /** The complete body of `POST /containers/create`. */
 export type ContainerBody = ReturnType<typeof withParts>;
@@ -168,22 +176,20 @@ const endpointBody = (endpoint: NonNullable<ContainerParts['endpoints']>[string]
       };
 
 function hostConfig(task: Task, spec: ContainerSpec) {
-  const bounds = task.spec.Resources?.Limits;
+  const resourceLimits = task.spec.Resources?.Limits;
   const log = task.spec.LogDriver;
   const dns = usableDns(spec.DNSConfig);
   const tmpfs = tmpfsIn(spec.Labels);
+  const tmpfsOptions = [...tmpfs].map(([path, options]) => [path, options.join()] as const);
+  // A hook adds the CSI (`cluster`) volumes. A tmpfs with options in the label `natswarm.tmpfs` goes into `Tmpfs` instead.
+  const isPassedSeparately = ({ Type, Target = '' }: Mount): boolean =>
+    Type === 'cluster' || (Type === 'tmpfs' && tmpfs.has(Target));
   return {
     RestartPolicy: { Name: 'no' },
     NetworkMode: networkMode(task),
     PortBindings: portBindings(task),
-    // A hook adds the CSI (`cluster`) volumes. A tmpfs with options in the label `natswarm.tmpfs` goes into `Tmpfs` instead.
-    Mounts: spec.Mounts?.filter(
-      ({ Type, Target = '' }) => Type !== 'cluster' && !(Type === 'tmpfs' && tmpfs.has(Target)),
-    ),
-    Tmpfs:
-      tmpfs.size === 0
-        ? undefined
-        : Object.fromEntries([...tmpfs].map(([path, options]) => [path, options.join()])),
+    Mounts: spec.Mounts?.filter((mount) => !isPassedSeparately(mount)),
+    Tmpfs: tmpfs.size === 0 ? undefined : Object.fromEntries(tmpfsOptions),
     ReadonlyRootfs: spec.ReadOnly,
     GroupAdd: spec.Groups,
     Init: spec.Init ?? undefined,
@@ -203,9 +209,9 @@ function hostConfig(task: Task, spec: ContainerSpec) {
     DnsSearch: dns.Search,
     DnsOptions: dns.Options,
     // reservations are the scheduler's: they never reach the container
-    NanoCpus: bounds?.NanoCPUs,
-    Memory: bounds?.MemoryBytes,
-    PidsLimit: bounds?.Pids,
+    NanoCpus: resourceLimits?.NanoCPUs,
+    Memory: resourceLimits?.MemoryBytes,
+    PidsLimit: resourceLimits?.Pids,
     Devices: nonEmpty(devicesOf(spec.Labels))?.map(({ path, inContainer, permissions }) => ({
       PathOnHost: path,
       PathInContainer: inContainer,
@@ -265,7 +271,9 @@ function portBindings(task: Task): Record<string, PortBinding[]> {
       HostIp,
       HostPort,
     }));
-    (bindings[enginePort(port)] ??= []).push(...(nonEmpty(bound) ?? [{ HostPort }]));
+    const ofTargetPort = (bindings[enginePort(port)] ??= []);
+    if (bound.length > 0) ofTargetPort.push(...bound);
+    else ofTargetPort.push({ HostPort });
   }
   return bindings;
 }

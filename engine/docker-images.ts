@@ -34,7 +34,8 @@ interface Outcome {
 interface PendingPull {
   readonly registry: string;
   readonly outcome: Promise<Outcome>;
-  readonly abort: AbortController;
+  /** Aborted when the last caller has left. */
+  readonly abandonment: AbortController;
   /** Cancels the attempt unless the registry has responded or the image is missing here. */
   readonly cancelIfPresent: () => void;
   /** Downloaded bytes, by layer. */
@@ -83,17 +84,17 @@ export class Images {
    */
   async refresh(image: string, auth: string | undefined, scope: AbortSignal): Promise<boolean> {
     if (isPinned(image)) return true;
-    const before = this.#remembered(image, auth);
-    if (before !== undefined) return before.failure === undefined;
+    const cached = this.#cachedOutcome(image, auth);
+    if (cached !== undefined) return cached.failure === undefined;
     if (this.#options.isOffline || this.#isSilent(registryOf(image))) return false;
-    return (await this.#pull(image, auth, scope)).failure === undefined;
+    return (await this.#joinOrBeginPull(image, auth, scope)).failure === undefined;
   }
 
   /** Pulls a missing image. Resolves with `not-found` for an image ID, which cannot be pulled. Rejects if the engine is unavailable. */
   async fetch(image: string, auth: string | undefined, scope: AbortSignal): Promise<FetchResult> {
     if (isImageId(image)) return 'not-found';
-    const before = this.#remembered(image, auth)?.failure;
-    const failure = before ?? (await this.#pull(image, auth, scope)).failure;
+    const cached = this.#cachedOutcome(image, auth)?.failure;
+    const failure = cached ?? (await this.#joinOrBeginPull(image, auth, scope)).failure;
     if (failure?.retryable === true) throw failure;
     return failure === undefined ? 'fetched' : fetchFailure(failure.message);
   }
@@ -113,7 +114,7 @@ export class Images {
     };
   }
 
-  #remembered(image: string, auth: string | undefined): Outcome | undefined {
+  #cachedOutcome(image: string, auth: string | undefined): Outcome | undefined {
     const outcome = this.#outcomes.get(keyOf(image, auth));
     const isFresh = outcome && this.#options.clock.now() - outcome.at < limits.pullRememberedMs;
     return isFresh === true ? outcome : undefined;
@@ -126,7 +127,11 @@ export class Images {
   }
 
   /** Joins the current attempt or begins one. The attempt is cancelled when all callers have left. */
-  async #pull(image: string, auth: string | undefined, scope: AbortSignal): Promise<Outcome> {
+  async #joinOrBeginPull(
+    image: string,
+    auth: string | undefined,
+    scope: AbortSignal,
+  ): Promise<Outcome> {
     const key = keyOf(image, auth);
     const pendingPull = this.#pendingPulls.get(key) ?? this.#begin(key, image, auth);
     pendingPull.waiters += 1;
@@ -134,45 +139,45 @@ export class Images {
       return await within(scope, pendingPull.outcome, abortedError);
     } finally {
       pendingPull.waiters -= 1;
-      if (pendingPull.waiters === 0) pendingPull.abort.abort();
+      if (pendingPull.waiters === 0) pendingPull.abandonment.abort();
     }
   }
 
   #begin(key: string, image: string, auth: string | undefined): PendingPull {
-    // `abort` fires when all callers have left. `cancellation` ends the engine call: then too, or when the registry is silent.
-    const abort = new AbortController();
+    // `abandonment` fires when all callers have left. `cancellation` ends the engine call, for that reason or for a silent registry.
+    const abandonment = new AbortController();
     const cancellation = new AbortController();
     const registry = registryOf(image);
     const layers = new Map<string, number>();
-    const outcome = this.#attempt(image, auth, abort.signal, cancellation, layers).then(
-      (attempt) => {
-        const { failure } = attempt;
-        const ended = { at: this.#options.clock.now(), failure };
-        if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
-        // `retryable`: the engine was away, or all callers left; neither concerns the registry
-        if (failure?.retryable === true) return ended;
-        setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
-        if (failure !== undefined)
-          this.#options.report('image_not_pulled', { image, error: failure.message });
-        this.#recordResponsiveness(registry, attempt.isSilent === true);
-        return ended;
-      },
-    );
+    // A newer pull may have taken this one's key already.
+    const unregister = (): void => {
+      if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
+    };
+    const attempt = this.#attempt(image, auth, abandonment.signal, cancellation, layers);
+    const outcome = attempt.then(({ failure, isSilent }) => {
+      const ended = { at: this.#options.clock.now(), failure };
+      unregister();
+      // A retryable failure says nothing about the registry, so it is not cached: the engine was unavailable, or all callers have left.
+      if (failure?.retryable === true) return ended;
+      setNewest(this.#outcomes, key, ended, limits.pullsRememberedMax);
+      if (failure !== undefined)
+        this.#options.report('image_not_pulled', { image, error: failure.message });
+      this.#recordResponsiveness(registry, isSilent === true);
+      return ended;
+    });
     const cancelIfPresent = (): void => {
       this.#ifPresent(image, cancellation.signal, () => cancellation.abort());
     };
     const pendingPull: PendingPull = {
       registry,
       outcome,
-      abort,
+      abandonment,
       cancelIfPresent,
       layers,
       waiters: 0,
     };
-    // a later caller starts a new pull
-    abort.signal.addEventListener('abort', () => {
-      if (this.#pendingPulls.get(key) === pendingPull) this.#pendingPulls.delete(key);
-    });
+    // A later caller must not join an abandoned pull.
+    abandonment.signal.addEventListener('abort', unregister);
     this.#pendingPulls.set(key, pendingPull);
     return pendingPull;
   }
@@ -202,8 +207,9 @@ export class Images {
     const { clock } = this.#options;
     const giveUp = (): void => cancellation.abort();
     abandoned.addEventListener('abort', giveUp);
-    const record = await this.#options.trackPull?.(image);
+    const recordPull = await this.#options.trackPull?.(image);
     const begunAt = clock.now();
+    // If the registry does not respond in time and the engine already has the image, the task starts with that image.
     const timer = clock.setTimeout(
       () => this.#ifPresent(image, cancellation.signal, giveUp),
       limits.pullResponseMs,
@@ -219,17 +225,18 @@ export class Images {
         layers.set(id, Math.max(layers.get(id) ?? 0, progressDetail?.current ?? 0));
         if (error !== undefined) return { failure: new EngineError(error, false) };
       }
-      await record?.();
+      await recordPull?.();
       return {};
     } catch (error) {
-      if (cancellation.signal.aborted && !abandoned.aborted)
+      const wasCancelledForSilence = cancellation.signal.aborted && !abandoned.aborted;
+      if (wasCancelledForSilence)
         return {
           failure: new EngineError('the registry did not respond in time', false),
           isSilent: true,
         };
       const failure = engineError(error, abandoned);
       const tookMs = clock.now() - begunAt;
-      // the engine itself timed out; errors of the registry (denied, not found) are not 5xx
+      // A slow 5xx response means that the engine's own request timed out. A registry's refusal, such as "denied", is not a 5xx.
       const isSilent =
         failure instanceof EngineReply && failure.status >= 500 && tookMs >= limits.pullQuickMs;
       return { failure, isSilent };

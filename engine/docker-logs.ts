@@ -12,6 +12,11 @@ import { pieceBytes, timeOf } from '../domain/monitoring/logs/place.ts';
 import { engineError, hasStatus } from './docker-errors.ts';
 import type { EngineClient } from './engine-client.ts';
 
+/*
+ * Reads a container's log from the engine. A *frame* is a header that names the stream and a length, followed by that much output.
+ * A *batch* is a run of whole frames. The engine sends frames for an ordinary container, but bare text for one with a terminal.
+ */
+
 const newline = 10;
 const multiplexed = 'application/vnd.docker.multiplexed-stream';
 
@@ -44,12 +49,12 @@ const batchBytesMax = limits.logResponseBytesMin;
 
 /** Cuts the engine's frames into batches, without copying each line. */
 export async function* wholeFrames(stream: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
-  let rest: Buffer = Buffer.alloc(0);
+  let unsent: Buffer = Buffer.alloc(0);
   for await (const bytes of stream) {
-    rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
-    for (let end = batchEnd(rest); end > 0; end = batchEnd(rest)) {
-      yield rest.subarray(0, end);
-      rest = rest.subarray(end);
+    unsent = unsent.length === 0 ? bytes : Buffer.concat([unsent, bytes]);
+    for (let end = batchEnd(unsent); end > 0; end = batchEnd(unsent)) {
+      yield unsent.subarray(0, end);
+      unsent = unsent.subarray(end);
     }
   }
 }
@@ -85,15 +90,24 @@ function batchEnd(bytes: Buffer): number {
  */
 function pieceEnd(bytes: Buffer, hasDetails: boolean): number {
   const lineEnd = bytes.indexOf(newline) + 1;
+  const hasNewline = lineEnd > 0;
+  const lineLength = hasNewline ? lineEnd : bytes.length;
   // The engine splits only lines that reach `pieceBytes` (16 KiB).
-  if ((lineEnd || bytes.length) < pieceBytes) return lineEnd;
+  if (lineLength < pieceBytes) return lineEnd;
+
   // Each piece has a prefix: the timestamp and, with `--details`, the attributes. The next piece begins where the timestamp repeats.
-  const time = bytes.subarray(0, bytes.indexOf(' ') + 1);
-  const size = pieceBytes + (hasDetails ? bytes.indexOf(' ', time.length) + 1 : time.length);
-  const next = timeOf(time) ? bytes.subarray(0, lineEnd || undefined).indexOf(time, size) : -1;
-  // Without a next piece or a newline, the bytes are passed on if they are exactly one piece, or too many to buffer.
-  const isWhole = bytes.length === size || bytes.length >= limits.logFrameBytesMax;
-  return next > 0 ? next : lineEnd || (isWhole ? bytes.length : 0);
+  const timestamp = bytes.subarray(0, bytes.indexOf(' ') + 1);
+  const prefixLength = hasDetails ? bytes.indexOf(' ', timestamp.length) + 1 : timestamp.length;
+  const pieceLength = prefixLength + pieceBytes;
+  if (timeOf(timestamp)) {
+    const nextPieceStart = bytes.subarray(0, lineLength).indexOf(timestamp, pieceLength);
+    if (nextPieceStart > 0) return nextPieceStart;
+  }
+  if (hasNewline) return lineEnd;
+
+  const isExactlyOnePiece = bytes.length === pieceLength;
+  const isTooLongToBuffer = bytes.length >= limits.logFrameBytesMax;
+  return isExactlyOnePiece || isTooLongToBuffer ? bytes.length : 0;
 }
 
 /** Wraps a terminal's raw output in frames, one for each line or piece of a line. */
@@ -101,14 +115,14 @@ export async function* framedLines(
   stream: AsyncIterable<Buffer>,
   hasDetails = false,
 ): AsyncGenerator<Uint8Array> {
-  let rest: Buffer = Buffer.alloc(0);
+  let unsent: Buffer = Buffer.alloc(0);
   for await (const bytes of stream) {
-    rest = rest.length === 0 ? bytes : Buffer.concat([rest, bytes]);
+    unsent = unsent.length === 0 ? bytes : Buffer.concat([unsent, bytes]);
     let batch: LogChunk[] = [];
     let size = 0;
-    for (let end = pieceEnd(rest, hasDetails); end > 0; end = pieceEnd(rest, hasDetails)) {
-      const data = rest.subarray(0, end);
-      rest = rest.subarray(data.length);
+    for (let end = pieceEnd(unsent, hasDetails); end > 0; end = pieceEnd(unsent, hasDetails)) {
+      const data = unsent.subarray(0, end);
+      unsent = unsent.subarray(data.length);
       if (size > 0 && size + frameHeaderBytes + data.length > batchBytesMax) {
         yield toFrames(batch);
         batch = [];
@@ -119,5 +133,5 @@ export async function* framedLines(
     }
     if (size > 0) yield toFrames(batch);
   }
-  if (rest.length > 0) yield frame(1, rest);
+  if (unsent.length > 0) yield frame(1, unsent);
 }

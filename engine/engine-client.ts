@@ -54,7 +54,13 @@ const absentImage = 'natswarm-absent';
 
 const tooLarge = new EngineError("the engine's response is too large", false);
 
-/** The Docker Engine behind a Unix socket. Every rejection is an `EngineError`. */
+/**
+ * The Docker Engine behind a Unix socket. Every rejection is an `EngineError`. There are four levels of access:
+ * - `docker` is the dockerode library, connected through `send`.
+ * - `send`, `json` and `forward` make an API call and parse its response.
+ * - `fetch` sends a raw request, and leaves the response's body to the caller.
+ * - `open` only begins a request, for callers that stream its body or take over the connection.
+ */
 export class EngineClient {
   readonly socketPath: string;
   readonly docker = dockerOver((call) => this.send(call));
@@ -254,26 +260,35 @@ interface Dialled extends Pick<EngineCall, 'path' | 'method' | 'isStream'> {
 export const dockerOver = (send: (call: EngineCall) => Promise<unknown>): Docker => {
   const sendThen = callbackify(send);
   const dial = (call: Dialled, callback: Parameters<typeof sendThen>[1]): void => {
-    const { path, method = 'GET', options = {}, isStream = false, authconfig, abortSignal } = call;
-    const { abortSignal: signal = abortSignal, _query, _body, ...rest } = options;
-    // dockerode ends the path with `?` if its options are the query. Otherwise they are the body of a POST.
-    // `_query` and `_body` override that (see `asBody`).
-    const [pathWithoutQuery = '', queryPart] = path.split('?');
-    const body = _body ?? (queryPart === undefined && method === 'POST' ? rest : {});
-    const request = {
-      method,
-      path: pathWithoutQuery,
-      query: _query ?? (queryPart === undefined ? {} : rest),
-      ...(Object.keys(body).length > 0 && { body }),
-      registryAuth: authconfig?.base64,
-      isStream,
-      signal,
-    };
-    sendThen(request, callback);
+    sendThen(engineCallOf(call), callback);
   };
   // the types do not have `modem`
   return new Docker({ modem: { dial } } as Docker.DockerOptions);
 };
+
+/**
+ * Converts a call of dockerode. Its parameters are the query if dockerode has ended the path with `?`, and otherwise the body of a POST.
+ * `_query` and `_body` override that (see `asBody`).
+ */
+function engineCallOf(call: Dialled): EngineCall {
+  const { path, method = 'GET', options = {}, isStream = false, authconfig, abortSignal } = call;
+  const { abortSignal: signal = abortSignal, _query, _body, ...parameters } = options;
+  const [pathWithoutQuery = '', queryPart] = path.split('?');
+  const areParametersQuery = queryPart !== undefined;
+  const areParametersBody = !areParametersQuery && method === 'POST';
+  const query = _query ?? (areParametersQuery ? parameters : {});
+  const body = _body ?? (areParametersBody ? parameters : {});
+  const hasBody = Object.keys(body).length > 0;
+  return {
+    method,
+    path: pathWithoutQuery,
+    query,
+    ...(hasBody && { body }),
+    registryAuth: authconfig?.base64,
+    isStream,
+    signal,
+  };
+}
 
 /** Returns the options for a dockerode call that has both a body and a query. */
 export const asBody = <Options>(body: object, query: object = {}): Options =>

@@ -24,8 +24,8 @@ export class LogLimits {
   /** Creates the task's container, with a log limit if needed. The first one is created without a limit to learn the engine's options. */
   async create(task: Task, body: { readonly HostConfig: object }): Promise<Docker.Container> {
     const { megabytes, files } = task.logLimit ?? defaultLogLimit;
-    const create = (more: object = {}): Promise<Docker.Container> => {
-      const HostConfig = { ...body.HostConfig, ...more };
+    const create = (hostOptions: object = {}): Promise<Docker.Container> => {
+      const HostConfig = { ...body.HostConfig, ...hostOptions };
       return this.#docker.createContainer(
         asBody<Docker.ContainerCreateOptions>(
           { ...body, HostConfig },
@@ -33,22 +33,27 @@ export class LogLimits {
         ),
       );
     };
-    if (task.spec.LogDriver !== undefined || megabytes === 0 || this.#isEngineConfigured)
-      return create();
+    const wantsLimit = task.spec.LogDriver === undefined && megabytes !== 0;
+    if (!wantsLimit || this.#isEngineConfigured) return create();
     if (this.#isEngineConfigured === undefined) {
-      const made = await create();
-      const { Type, Config } = (await made.inspect()).HostConfig.LogConfig ?? {};
+      const probe = await create();
+      const { Type, Config } = (await probe.inspect()).HostConfig.LogConfig ?? {};
       this.#isEngineConfigured = Type !== 'json-file' || Object.keys(Config ?? {}).length > 0;
-      if (this.#isEngineConfigured) return made;
-      await made.remove({ v: true });
+      if (this.#isEngineConfigured) return probe;
+      await probe.remove({ v: true });
     }
-    const Type = driverFor(task);
-    // After each read of a log, the engine keeps its rotated files open, and so on the disk, until it collects garbage.
-    // The driver `local` compresses by default, and refuses to do so with a single file.
-    const compression = (files > 1 || Type === 'local') && { compress: String(files > 1) };
-    const Config = { 'max-size': `${megabytes}m`, 'max-file': `${files}`, ...compression };
-    return create({ LogConfig: { Type, Config } });
+    return create({ LogConfig: limitedLogConfig(driverFor(task), megabytes, files) });
   }
+}
+
+/** Returns the logging options that rotate a log through this many files of this size. */
+function limitedLogConfig(Type: 'local' | 'json-file', megabytes: number, files: number): object {
+  const Config: Record<string, string> = { 'max-size': `${megabytes}m`, 'max-file': `${files}` };
+  // After each read of a log, the engine keeps its rotated files open, and so on the disk, until it collects garbage.
+  if (files > 1) Config['compress'] = 'true';
+  // The driver `local` compresses by default, and refuses to do so with a single file.
+  else if (Type === 'local') Config['compress'] = 'false';
+  return { Type, Config };
 }
 
 /**

@@ -30,14 +30,15 @@ interface Setting {
 type Settings = Partial<Record<'Env' | 'Mounts' | 'Args', Setting | readonly Setting[] | null>>;
 
 /** Reports whether the engine accepts `NAME=VALUE` or `NAME.FIELD=VALUE` for this plugin. */
-const isSettable = ({ Config }: Plugin, entry: string): boolean =>
-  [Config?.Env, Config?.Mounts, Config?.Args, Config?.Linux?.Devices]
-    .flat()
-    .some((setting) =>
-      setting?.Settable?.some((field) =>
-        [`${setting.Name}=`, `${setting.Name}.${field}=`].some((start) => entry.startsWith(start)),
-      ),
-    );
+function isSettable({ Config }: Plugin, entry: string): boolean {
+  const settings = [Config?.Env, Config?.Mounts, Config?.Args, Config?.Linux?.Devices].flat();
+  return settings.some((setting) => setting && assigns(entry, setting));
+}
+
+const assigns = (entry: string, { Name, Settable }: Setting): boolean =>
+  (Settable ?? []).some(
+    (field) => entry.startsWith(`${Name}=`) || entry.startsWith(`${Name}.${field}=`),
+  );
 
 /** The interval at which the engine is polled for the plugin's state. */
 const pollMs = 2_000;
@@ -156,9 +157,8 @@ export class PluginController implements Controller {
         await (plugin.Enabled
           ? this.#post('disable', {}, scope)
           : this.#post('enable', { timeout: String(enableTimeoutSeconds) }, scope));
-      // The warning names each ignored entry. An entry without `NAME=` may be a secret, so only its position is shown.
-      const ignored = (this.#spec.env ?? []).flatMap((entry, i) =>
-        isSettable(plugin, entry) ? [] : (/^([^=]+)=/.exec(entry)?.[1] ?? `entry ${i + 1}`),
+      const ignored = (this.#spec.env ?? []).flatMap((entry, index) =>
+        isSettable(plugin, entry) ? [] : displayNameOf(entry, index),
       );
       const warning = `env not set, because it is not NAME=VALUE of a setting that the plugin declares: ${ignored.join(', ')}`;
       return { ...runOf(plugin), ...(ignored.length > 0 && { warning }) };
@@ -223,5 +223,9 @@ export class PluginController implements Controller {
     });
   }
 }
+
+/** Names an `env` entry in a warning. An entry without `NAME=` may be a secret, so only its position is shown. */
+const displayNameOf = (entry: string, index: number): string =>
+  /^([^=]+)=/.exec(entry)?.[1] ?? `entry ${index + 1}`;
 
 const runOf = ({ Id }: Plugin): ContainerRun => ({ container: createdOf(Id), ports: [] });

@@ -46,6 +46,115 @@ export interface CheckedVolumes {
   readonly confirm: (discard: () => Promise<void>) => Promise<void>;
 }
 
+/**
+ * Checks the task's volumes, and updates their notes. For each volume or tracked directory:
+ * - If its data is outdated, or is required and missing, the check rejects.
+ * - If its data is gone but not required, the task starts empty, with a warning.
+ * - If the task writes to a directory that was replaced since the last deploy, it starts with a warning.
+ */
+export async function checkTaskVolumes(
+  docker: Docker,
+  task: Task,
+  mounts: readonly Mount[] = [],
+): Promise<CheckedVolumes> {
+  // Rejects if a volume's data has been moved to another node.
+  await requireUnmarked({ docker }, task);
+  const warnings: string[] = [];
+  // The data IDs of the required volumes, by name. `confirm` compares them again after the container is created.
+  const dataIds = new Map<string, string>();
+  for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
+    const isTrackedDirectory = isDirectory(name);
+    const lostDir = isTrackedDirectory ? await lostDirectory(docker, name) : undefined;
+    const volume = isTrackedDirectory ? undefined : await findVolume({ docker }, name);
+    const isThere = isTrackedDirectory
+      ? lostDir === undefined
+      : volume !== undefined && !(await isEmptyReplacement(volume, dataId));
+    if (!isThere && isRequired) throw missingVolumeError(name);
+
+    const isReplacement = await writesToReplacement(docker, name, task, mounts);
+    const startsEmpty =
+      !isThere || (isTrackedDirectory && (await wasEmptiedSinceStart(docker, name)));
+    if (startsEmpty)
+      warnings.push(
+        `volume ${volumeDisplayName(name)} was removed from its node, and has started empty`,
+      );
+    else if (isReplacement)
+      warnings.push(
+        `${volumeDisplayName(name)} was replaced on its node, and may lack earlier data`,
+      );
+    // The loss has been reported, so whatever is at the path from now on counts as new data.
+    if (lostDir) await forgetData(lostDir);
+
+    if (!isRequired || volume?.Driver !== 'local') continue;
+    const presentDataId = await dataIdOf(volume).catch(() => undefined);
+    if (presentDataId !== undefined) dataIds.set(name, presentDataId);
+  }
+  // Warn about driver options that the engine will ignore because the local volume already exists.
+  for (const { Source, VolumeOptions } of mounts) {
+    const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
+    const hasLocalDriver = (driver || 'local') === 'local';
+    if (!Source || !wanted || !hasLocalDriver) continue;
+    const existing = await findVolume({ docker }, Source);
+    if (existing && !sameData(wanted, existing.Options ?? {}))
+      warnings.push(`volume ${Source} already exists with other options, which still apply`);
+  }
+  return { warnings, confirm: (discard) => requireSameData(docker, dataIds, discard) };
+}
+
+/** Rejects, after discarding the new container, if a volume no longer has the data ID that it had before the container was created. */
+async function requireSameData(
+  docker: Docker,
+  dataIds: ReadonlyMap<string, string>,
+  discard: () => Promise<void>,
+): Promise<void> {
+  for (const [name, dataId] of dataIds) {
+    const volume = await findVolume({ docker }, name);
+    if (volume !== undefined && (await readNote(volume, 'id')) === dataId) continue;
+    await discard();
+    // The engine has just recreated the deleted volume and filled it from the image, so it would be mistaken for the real data.
+    // It is removed again, unless a transfer from another node has filled it.
+    if (volume && (await readNote(volume, 'transfer')) === undefined)
+      await docker
+        .getVolume(name)
+        .remove()
+        .catch(() => undefined);
+    throw missingVolumeError(name);
+  }
+}
+
+/**
+ * Adapts the bind mounts of tracked directories in two ways. The engine creates a missing directory, as it does for Compose. And if the
+ * tracked path was a symbolic link that has been deleted, the mount uses the directory that the link led to.
+ */
+export function withDirectories(
+  docker: Docker,
+  { localVolumes = [] }: Task,
+  mounts: readonly Mount[] = [],
+): Promise<readonly Mount[]> {
+  const trackedDirectories = localVolumes
+    .flatMap(({ name }) => pathOfDirectory(name) ?? [])
+    .map((path) => ({ path, method: undefined }));
+  const adapted = async (mount: Mount): Promise<Mount> => {
+    const { path } = directoryOfMount(trackedDirectories, mount) ?? {};
+    if (path === undefined) return mount;
+    const { Source: given = '' } = mount;
+    const linkTarget = await directoryAt({ docker }, directoryName(path)).then(
+      linkTargetOf,
+      () => undefined,
+    );
+    // An existing link does not get `CreateMountpoint`. If the link were deleted later, `docker cp` would create an empty directory there.
+    if (linkTarget && existsSync(given)) return mount;
+    let Source = given;
+    if (linkTarget && (await isAbsent(path))) {
+      const subpath = cleanPath(given).slice(path.length);
+      Source = linkTarget + subpath;
+    }
+    const BindOptions = { ...mount.BindOptions, CreateMountpoint: true };
+    return { ...mount, Source, BindOptions };
+  };
+  return Promise.all(mounts.map(adapted));
+}
+
 function missingVolumeError(name: string): EngineError {
   const displayName = volumeDisplayName(name);
   return new EngineError(
@@ -92,107 +201,11 @@ async function writesToReplacement(
   mounts: readonly Mount[],
 ): Promise<boolean> {
   const path = pathOfDirectory(name);
-  if (
-    !mounts.some(
-      ({ Source = '', ReadOnly }) => path && !ReadOnly && isWithin(cleanPath(Source), path),
-    )
-  )
-    return false;
+  if (!path) return false;
+  const writesInside = ({ Source = '', ReadOnly }: Mount): boolean =>
+    !ReadOnly && isWithin(cleanPath(Source), path);
+  if (!mounts.some(writesInside)) return false;
   return directoryAt({ docker }, name)
     .then((directory) => isReplacedSinceDeploy(directory, `${serviceId}-${specVersion}`))
     .catch(() => false);
-}
-
-/**
- * Checks the task's volumes, and updates their notes. For each volume or tracked directory:
- * - If its data is outdated, or is required and missing, the check rejects.
- * - If its data is gone but not required, the task starts empty, with a warning.
- * - If the task writes to a directory that was replaced since the last deploy, it starts with a warning.
- */
-export async function checkTaskVolumes(
-  docker: Docker,
-  task: Task,
-  mounts: readonly Mount[] = [],
-): Promise<CheckedVolumes> {
-  // Rejects if a volume's data has been moved to another node.
-  await requireUnmarked({ docker }, task);
-  const warnings: string[] = [];
-  // The data IDs of the required volumes, by name. `confirm` compares them again after the container is created.
-  const dataIds = new Map<string, string>();
-  for (const { name, isRequired, dataId } of task.localVolumes ?? []) {
-    const lostDir = isDirectory(name) ? await lostDirectory(docker, name) : undefined;
-    const volume = isDirectory(name) ? undefined : await findVolume({ docker }, name);
-    const isThere = isDirectory(name)
-      ? !lostDir
-      : volume && !(await isEmptyReplacement(volume, dataId));
-    if (!isThere && isRequired) throw missingVolumeError(name);
-    const isReplacement = await writesToReplacement(docker, name, task, mounts);
-    if (!isThere || (isDirectory(name) && (await wasEmptiedSinceStart(docker, name))))
-      warnings.push(
-        `volume ${volumeDisplayName(name)} was removed from its node, and has started empty`,
-      );
-    else if (isReplacement)
-      warnings.push(
-        `${volumeDisplayName(name)} was replaced on its node, and may lack earlier data`,
-      );
-    // The loss has been reported, so whatever is at the path from now on counts as new data.
-    if (lostDir) await forgetData(lostDir);
-    const isLocal = isRequired && volume?.Driver === 'local';
-    const identity = isLocal ? await dataIdOf(volume).catch(() => undefined) : undefined;
-    if (identity !== undefined) dataIds.set(name, identity);
-  }
-  // Warn about driver options that the engine will ignore because the local volume already exists.
-  for (const { Source, VolumeOptions } of mounts) {
-    const { Name: driver, Options: wanted } = VolumeOptions?.DriverConfig ?? {};
-    const found =
-      Source && wanted && (driver || 'local') === 'local' && (await findVolume({ docker }, Source));
-    if (found && !sameData(wanted, found.Options ?? {}))
-      warnings.push(`volume ${Source} already exists with other options, which still apply`);
-  }
-  const confirm = async (discard: () => Promise<void>): Promise<void> => {
-    for (const [name, identity] of dataIds) {
-      const volume = await findVolume({ docker }, name);
-      if (volume !== undefined && (await readNote(volume, 'id')) === identity) continue;
-      await discard();
-      // The engine has just recreated the deleted volume and filled it from the image, so it would be mistaken for the real data.
-      // It is removed again, unless a transfer from another node has filled it.
-      if (volume && (await readNote(volume, 'transfer')) === undefined)
-        await docker
-          .getVolume(name)
-          .remove()
-          .catch(() => undefined);
-      throw missingVolumeError(name);
-    }
-  };
-  return { warnings, confirm };
-}
-
-/**
- * Adapts the bind mounts of tracked directories. As in Compose, a new directory is created. In place of a deleted symbolic link, the engine
- * gets the directory that it led to.
- */
-export function withDirectories(
-  docker: Docker,
-  { localVolumes = [] }: Task,
-  mounts: readonly Mount[] = [],
-): Promise<readonly Mount[]> {
-  const listed = localVolumes
-    .flatMap(({ name }) => pathOfDirectory(name) ?? [])
-    .map((path) => ({ path, method: undefined }));
-  const adapted = async (mount: Mount): Promise<Mount> => {
-    const { path } = directoryOfMount(listed, mount) ?? {};
-    if (path === undefined) return mount;
-    const { Source: given = '' } = mount;
-    const target = await directoryAt({ docker }, directoryName(path)).then(
-      linkTargetOf,
-      () => undefined,
-    );
-    // once the link is deleted, `docker cp` would create an empty directory in its place
-    if (target && existsSync(given)) return mount;
-    const Source =
-      target && (await isAbsent(path)) ? target + cleanPath(given).slice(path.length) : given;
-    const BindOptions = { ...mount.BindOptions, CreateMountpoint: true };
-    return { ...mount, Source, BindOptions };
-  };
-  return Promise.all(mounts.map(adapted));
 }
