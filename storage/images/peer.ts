@@ -74,25 +74,24 @@ export class ImagePeer {
       throw new Error('its response does not match the request');
     }
     const file = await open(blob.file, 'r+');
-    let at = start;
+    const endOfPiece = (index: number): number => blob.spanOf({ first: index, count: 1 }).end;
+    let writtenTo = start;
     let piece = run.first;
     try {
       for await (const bytes of inLargerParts(res, limits.imagePieceBytes)) {
-        await writeAt(file, bytes, at);
-        at += bytes.length;
+        await writeAt(file, bytes, writtenTo);
+        writtenTo += bytes.length;
         // Mark every piece whose last byte is now written.
-        for (
-          ;
-          piece < run.first + run.count && blob.spanOf({ first: piece, count: 1 }).end <= at;
-          piece++
-        )
+        while (piece < run.first + run.count && endOfPiece(piece) <= writtenTo) {
           blob.add(piece);
+          piece += 1;
+        }
       }
     } finally {
       res.destroy();
       await file.close();
     }
-    if (at < end) throw new Error('the connection was cut');
+    if (writtenTo < end) throw new Error('the connection was cut');
   }
 
   close(): void {

@@ -35,7 +35,7 @@ interface Candidate {
   /** How many requests in a row have failed. */
   failures: number;
   /** How often in a row it was busy. */
-  refusals: number;
+  busyResponses: number;
   /** The clock time until which the node gets no requests, in ms. */
   backoffUntil: number;
   /** The size of a run, the consecutive pieces that one request fetches. It shrinks for a slow node, so that no piece waits long. */
@@ -57,6 +57,8 @@ const piecesPollMs = 500;
 const stalledMs = 60_000;
 /** How long nodes may take to export a large image, ms. */
 const exportMs = 900_000;
+/** After this many consecutive failures, a node is skipped until the leader lists it with another offer. */
+const failuresMax = 10;
 const retry = { firstMs: 250, maxMs: 5_000 } as const;
 /** The backoff after a node was busy. */
 const busy = { firstMs: 250, maxMs: 4_000 } as const;
@@ -67,7 +69,15 @@ const requestsPerNode = { least: 2, most: 4 } as const;
 /** The target duration of a request, to which `runBytes` is adapted. */
 const runMs = { least: 3_000, most: 8_000 } as const;
 
-/** Fetches each blob of an image in pieces from several nodes, including nodes that are still fetching the image themselves. */
+/**
+ * Fetches each blob of an image in pieces from several nodes, including nodes that are still fetching the image themselves.
+ *
+ * The leader lists the nodes that offer the image, which become *candidates*. Several request loops run for each blob. Each loop picks a
+ * *run* of consecutive missing pieces and a candidate that has them, and downloads the run. A candidate can drop out in three ways:
+ * - After a busy response or an error, it gets no requests during a backoff.
+ * - After too many errors in a row, or a refusal to serve the image, it is not *usable* until it makes a new offer.
+ * - If it was the only sender of a blob that does not match its digest, it is *banned* for the rest of the transfer.
+ */
 export class ImagePeers {
   readonly #options: ImagePeersOptions;
   readonly #candidates = new Map<string, Candidate>();
@@ -90,19 +100,19 @@ export class ImagePeers {
   async search(): Promise<void> {
     const { sources, tls, memberOf } = this.#options;
     for (const source of await sources()) {
-      const known = this.#candidates.get(source.nodeId);
+      const existing = this.#candidates.get(source.nodeId);
       if (this.#banned.has(source.nodeId)) continue;
-      if (known !== undefined && isSameOffer(known.peer.source, source)) {
-        known.peer.source = source;
+      if (existing !== undefined && isSameOffer(existing.peer.source, source)) {
+        existing.peer.source = source;
         continue;
       }
-      known?.peer.close();
-      if (known === undefined && !this.#makeCapacity()) continue;
+      existing?.peer.close();
+      if (existing === undefined && !this.#makeCapacity()) continue;
       this.#candidates.set(source.nodeId, {
         peer: new ImagePeer(source, tls(), memberOf),
         running: 0,
         failures: 0,
-        refusals: 0,
+        busyResponses: 0,
         backoffUntil: 0,
         runBytes: limits.imagePieceBytes,
         pieces: new Map(),
@@ -113,9 +123,13 @@ export class ImagePeers {
   /** Reports whether another source node can be added. At the limit, it drops a failed node to make space. */
   #makeCapacity(): boolean {
     if (this.#candidates.size < limits.imagePeersMax) return true;
-    const failed = [...this.#candidates].find(([, { failures }]) => failures >= failuresMax);
-    failed?.[1].peer.close();
-    return failed !== undefined && this.#candidates.delete(failed[0]);
+    for (const [nodeId, { failures, peer }] of this.#candidates) {
+      if (failures < failuresMax) continue;
+      peer.close();
+      this.#candidates.delete(nodeId);
+      return true;
+    }
+    return false;
   }
 
   /** The names of the nodes that are sending, or of the first source if none is. */
@@ -136,7 +150,7 @@ export class ImagePeers {
         try {
           return await request(candidate.peer);
         } catch (error) {
-          this.#failed(candidate, error);
+          this.#recordFailure(candidate, error);
         }
       }
       await pause(systemClock, busy.firstMs, scope);
@@ -151,12 +165,12 @@ export class ImagePeers {
     while (!(await blob.verify())) {
       // Some node has sent wrong bytes. From now on, a single node sends the whole blob, so that the culprit can be identified.
       blob.empty();
-      const [only, ...others] = senders;
-      if (others.length === 0 && only !== undefined) this.#ban(only);
-      const next = this.#usable().find(({ peer }) => peer.source.isPart !== true);
-      if (next === undefined) throw this.#failure();
+      const [firstSender] = senders;
+      if (senders.size === 1 && firstSender !== undefined) this.#ban(firstSender);
+      const completeSource = this.#usable().find(({ peer }) => peer.source.isPart !== true);
+      if (completeSource === undefined) throw this.#failure();
       senders.clear();
-      await this.#fetchAll(blob, senders, next.peer.source.nodeId, scope);
+      await this.#fetchAll(blob, senders, completeSource.peer.source.nodeId, scope);
     }
   }
 
@@ -166,29 +180,29 @@ export class ImagePeers {
 
   /**
    * Fetches the blob's missing pieces in several concurrent loops, and adds each node that has sent some to `senders`.
-   * @param only the ID of the one node to fetch from, if any
+   * @param onlyNodeId the ID of the one node to fetch from, if any
    */
   async #fetchAll(
     blob: Blob,
     senders: Set<string>,
-    only: string | undefined,
+    onlyNodeId: string | undefined,
     scope: AbortSignal,
   ): Promise<void> {
-    let { left } = blob;
+    let piecesLeft = blob.left;
     let progressAt = systemClock.now();
     const fetchLoop = async (): Promise<void> => {
       while (!blob.isWhole && !scope.aborted) {
-        const next = this.#next(blob, only, scope);
-        if (next !== undefined) {
-          await this.#fetchRun(blob, next.holder, next.run, senders, scope);
+        const choice = this.#chooseRun(blob, onlyNodeId, scope);
+        if (choice !== undefined) {
+          await this.#fetchRun(blob, choice.holder, choice.run, senders, scope);
           continue;
         }
         const now = systemClock.now();
-        if (blob.left !== left) progressAt = now;
-        ({ left } = blob);
-        const hasUsableNode = this.#usable(only).length > 0;
+        if (blob.left !== piecesLeft) progressAt = now;
+        piecesLeft = blob.left;
+        const hasUsableNode = this.#usable(onlyNodeId).length > 0;
         // The one chosen node has failed. Return with the blob incomplete, so that `fetch` starts over with another node.
-        if (!hasUsableNode && only !== undefined) return;
+        if (!hasUsableNode && onlyNodeId !== undefined) return;
         // Even if all candidates have failed, wait until the transfer counts as stalled: a node that restarts is offered again.
         if (this.#candidates.size === 0 || now - progressAt > stalledMs) throw this.#failure();
         await pause(systemClock, idleMs, scope);
@@ -211,15 +225,10 @@ export class ImagePeers {
     try {
       await candidate.peer.fetch(blob, run, scope);
       candidate.failures = 0;
-      candidate.refusals = 0;
-      const tookMs = systemClock.now() - beganAt;
-      const isFull = run.count * blob.pieceBytes >= candidate.runBytes;
-      if (isFull && tookMs < runMs.least)
-        candidate.runBytes = Math.min(candidate.runBytes * 2, limits.imageChunkBytes);
-      if (tookMs > runMs.most)
-        candidate.runBytes = Math.max(candidate.runBytes / 2, limits.imagePieceBytes);
+      candidate.busyResponses = 0;
+      adaptRunSize(candidate, run.count * blob.pieceBytes, systemClock.now() - beganAt);
     } catch (error) {
-      this.#failed(candidate, error);
+      this.#recordFailure(candidate, error);
     } finally {
       candidate.running -= 1;
       const bytes = blob.endRun(run);
@@ -230,11 +239,11 @@ export class ImagePeers {
   }
 
   /** Chooses the next run of pieces and the node to request it from. Returns undefined if nothing can be requested now. */
-  #next(blob: Blob, only: string | undefined, scope: AbortSignal) {
-    const own = blob.pieces;
-    if (!own.includes(pieceStates.missing)) return undefined;
+  #chooseRun(blob: Blob, onlyNodeId: string | undefined, scope: AbortSignal) {
+    const localPieces = blob.pieces;
+    if (!localPieces.includes(pieceStates.missing)) return undefined;
     const now = systemClock.now();
-    const candidates = this.#usable(only);
+    const candidates = this.#usable(onlyNodeId);
     const requestsEach = Math.floor(limits.imageFetchesMax / candidates.length);
     const runningMax = Math.min(
       requestsPerNode.most,
@@ -243,13 +252,13 @@ export class ImagePeers {
     const holders = candidates.map(
       (candidate): Sender => ({
         candidate,
-        pieces: this.#piecesOf(candidate, blob, scope),
+        pieces: this.#pollPieces(candidate, blob, scope),
         isFree: candidate.backoffUntil <= now && candidate.running < runningMax,
         running: candidate.running,
         runMax: Math.floor(candidate.runBytes / blob.pieceBytes),
       }),
     );
-    return choosePieces(own, holders, this.#share());
+    return choosePieces(localPieces, holders, this.#share());
   }
 
   /**
@@ -264,13 +273,13 @@ export class ImagePeers {
   }
 
   /** Returns the node's last report of its pieces, and refreshes it in the background. */
-  #piecesOf({ peer, pieces }: Candidate, blob: Blob, scope: AbortSignal): string {
+  #pollPieces({ peer, pieces }: Candidate, blob: Blob, scope: AbortSignal): string {
     const { digest } = blob;
-    const known = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
+    const lastReport = pieces.get(digest) ?? { text: '', at: Number.NEGATIVE_INFINITY };
     const now = systemClock.now();
     // A report of only `1`s means that the node has the whole blob, so it needs no refresh.
-    if (now - known.at < piecesPollMs || /^1+$/.test(known.text)) return known.text;
-    pieces.set(digest, { ...known, at: now });
+    if (now - lastReport.at < piecesPollMs || /^1+$/.test(lastReport.text)) return lastReport.text;
+    pieces.set(digest, { ...lastReport, at: now });
     const polled = peer.pieces(blob, scope).then((text) => {
       pieces.set(digest, { text, at: now });
     });
@@ -279,14 +288,14 @@ export class ImagePeers {
       this.#options.report,
       'image_not_sought',
     );
-    return known.text;
+    return lastReport.text;
   }
 
-  /** Returns the candidates that have not failed too often. With `only`, just the node with that ID is considered. */
-  #usable(only?: string): readonly Candidate[] {
+  /** Returns the candidates that have not failed too often. With `onlyNodeId`, just the node with that ID is considered. */
+  #usable(onlyNodeId?: string): readonly Candidate[] {
     return [...this.#candidates.values()].filter(
       ({ failures, peer }) =>
-        failures < failuresMax && (only === undefined || peer.source.nodeId === only),
+        failures < failuresMax && (onlyNodeId === undefined || peer.source.nodeId === onlyNodeId),
     );
   }
 
@@ -294,16 +303,16 @@ export class ImagePeers {
    * Records a failed request, and starts the node's backoff. `Busy` does not count as a failure, `NotServed` makes the node unusable at
    * once, and any other error counts as one failure.
    */
-  #failed(candidate: Candidate, error: unknown): void {
-    const isBusy = error instanceof Busy;
-    if (isBusy) candidate.refusals += 1;
-    else {
-      candidate.failures = error instanceof NotServed ? failuresMax : candidate.failures + 1;
-      this.#lastError = `${candidate.peer.source.name}: ${errorText(error)}`;
+  #recordFailure(candidate: Candidate, error: unknown): void {
+    if (error instanceof Busy) {
+      candidate.busyResponses += 1;
+      const delayMs = backoffMs(busy, candidate.busyResponses, Math.random());
+      candidate.backoffUntil = systemClock.now() + delayMs;
+      return;
     }
-    const delayMs = isBusy
-      ? backoffMs(busy, candidate.refusals, Math.random())
-      : backoffMs(retry, candidate.failures, Math.random());
+    candidate.failures = error instanceof NotServed ? failuresMax : candidate.failures + 1;
+    this.#lastError = `${candidate.peer.source.name}: ${errorText(error)}`;
+    const delayMs = backoffMs(retry, candidate.failures, Math.random());
     candidate.backoffUntil = systemClock.now() + delayMs;
   }
 
@@ -324,8 +333,15 @@ export class ImagePeers {
     return new EngineError(`no node of the cluster could send it: ${this.#lastError}`, false);
   }
 }
-/** After this many consecutive failures, a node is skipped until the leader lists it with another offer. */
-const failuresMax = 10;
 
-const isSameOffer = (known: ImageSource, now: ImageSource): boolean =>
-  known.ticket === now.ticket && known.port === now.port && known.addr === now.addr;
+/** Doubles a node's run size after a fast request of the full size, and halves it after a slow request. */
+function adaptRunSize(candidate: Candidate, requestedBytes: number, tookMs: number): void {
+  const wasFullSize = requestedBytes >= candidate.runBytes;
+  if (wasFullSize && tookMs < runMs.least)
+    candidate.runBytes = Math.min(candidate.runBytes * 2, limits.imageChunkBytes);
+  if (tookMs > runMs.most)
+    candidate.runBytes = Math.max(candidate.runBytes / 2, limits.imagePieceBytes);
+}
+
+const isSameOffer = (a: ImageSource, b: ImageSource): boolean =>
+  a.ticket === b.ticket && a.port === b.port && a.addr === b.addr;

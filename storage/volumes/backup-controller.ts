@@ -45,15 +45,16 @@ export interface BackupHost {
 }
 
 /**
- * Runs a backup as a task. `prepare` opens the repositories and makes a first pass, `start` takes the last changes, and `wait` uploads
- * them, commits the snapshots and applies the retention. So a service is frozen or stopped only while the task is `starting`. An
- * interrupted backup fails, and the job's restart policy repeats it.
+ * Runs a backup as a task, without a container. The plan's method decides how the files are read: `live` while the containers run, `pause`
+ * while they are frozen, and `stop` while the services are stopped. The other methods save the output of a dump command.
  *
- * The plan's method decides how the files are read: `live` while the containers run, `pause` while they are frozen, and `stop` while the
- * services are stopped. The other methods save the output of a dump command.
+ * The backup's steps are mapped to a task's life cycle, so that a service is frozen or stopped only while the task is `starting`:
+ * 1. `prepare` makes the *first pass*, which uploads all files while the containers run. A *rehearsal* then copies the files that have
+ *    changed meanwhile to the *stage*, a local copy of the volume.
+ * 2. `start` copies the last changes to the stage. This is the only downtime.
+ * 3. `wait` uploads the stage, commits the snapshots and applies the retention.
  *
- * The first pass uploads the files while the containers run. A rehearsal then copies the changes, still without downtime. The stage is
- * the local copy that receives the changes, so that they can be uploaded after the downtime.
+ * An interrupted backup fails, and the job's restart policy repeats it.
  */
 export class BackupController implements Controller {
   readonly #context: StorageTask & BackupHost;
@@ -90,6 +91,7 @@ export class BackupController implements Controller {
       });
       if (copiesFiles(method)) await this.#rehearse(scope);
     };
+    // An earlier call may have left scratch files.
     await this.remove();
     await this.#withCleanupOnFailure(
       method === 'pause' ? livePasses.run(prepare, scope) : prepare(),
@@ -98,7 +100,7 @@ export class BackupController implements Controller {
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
-    await this.#withCleanupOnFailure(this.#read(scope));
+    await this.#withCleanupOnFailure(this.#captureByMethod(scope));
     return { container: noContainer, ports: [] };
   }
 
@@ -170,11 +172,15 @@ export class BackupController implements Controller {
   async #rehearse(scope: AbortSignal): Promise<void> {
     const limit = this.#downtimeLimit('would need');
     const since = performance.now();
-    await this.#take(scope, false);
+    await this.#take(scope, { isQuiesced: false });
     // The first round had to copy all changes since the first pass began, so it may be slow. If it took more than half of the downtime
     // limit, a second round must stay within the limit. Otherwise the backup fails now, before it causes any downtime.
     if (limit.ms !== undefined && performance.now() - since > limit.ms / 2)
-      await withPrograms(scope, (childScope) => this.#take(childScope, false), limit);
+      await withPrograms(
+        scope,
+        (childScope) => this.#take(childScope, { isQuiesced: false }),
+        limit,
+      );
   }
 
   /**
@@ -188,25 +194,29 @@ export class BackupController implements Controller {
     const why = new FinalError(
       `the backup ${verb} ${what} ${maxDowntimeMs / 1_000} s to copy the files that keep changing. Use a dump (the method dump-tar) for a database, the method live for plain files, or raise the maximum downtime`,
     );
-    return { ms: (method !== 'live' && maxDowntimeMs) || undefined, why };
+    const isLimited = method !== 'live' && Boolean(maxDowntimeMs);
+    return { ms: isLimited ? maxDowntimeMs : undefined, why };
   }
 
   /** Copies each volume's latest changes. `isQuiesced` says whether its containers are frozen or stopped; if not, this is a rehearsal. */
-  async #take(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
+  async #take(scope: AbortSignal, { isQuiesced }: { readonly isQuiesced: boolean }): Promise<void> {
     await mapConcurrently(this.#backups, scope, (backup, childScope) =>
       backup.take(childScope, isQuiesced),
     );
   }
 
   /** Captures the data by the plan's method. `live` has nothing to do here, because `prepare` has already read the files. */
-  async #read(scope: AbortSignal): Promise<void> {
+  async #captureByMethod(scope: AbortSignal): Promise<void> {
     const { engine, task, freezer } = this.#context;
     const { method, volumes } = this.#plan;
     const [first] = this.#backups;
     assert(first !== undefined, 'the backup was not prepared');
-    const [names, limit] = [volumes.map(({ name }) => name), this.#downtimeLimit('needs')];
+    const names = volumes.map(({ name }) => name);
+    const limit = this.#downtimeLimit('needs');
     if (method === 'pause')
-      await freezer.during(names, limit, scope, (childScope) => this.#take(childScope, true));
+      await freezer.during(names, limit, scope, (childScope) =>
+        this.#take(childScope, { isQuiesced: true }),
+      );
     else if (method === 'stop')
       await withPrograms(scope, (childScope) => this.#takeStopped(childScope), limit);
     else if (method !== 'live')
@@ -220,10 +230,11 @@ export class BackupController implements Controller {
 
   /** Copies the last changes once the volume's containers have stopped. Fails if a container started meanwhile, as it may have written. */
   async #takeStopped(scope: AbortSignal): Promise<void> {
-    const [{ engine }, { volume }] = [this.#context, this.#plan];
+    const { engine } = this.#context;
+    const { volume } = this.#plan;
     await untilUnused(engine, volume, stopTimeoutMs, scope);
     const since = Date.now();
-    await this.#take(scope, true);
+    await this.#take(scope, { isQuiesced: true });
     for (const { Id } of await containersUsing(engine, volume)) {
       const { Name, State } = await inspectContainer(engine, Id);
       if (State.Running || Date.parse(State.StartedAt) >= since)

@@ -14,7 +14,15 @@ import { restoringFiles, touchingVolume } from './sandbox.ts';
 import { removeTree } from './scratch.ts';
 import { Stage } from './stage.ts';
 
-/** A strategy by which a backup obtains a volume's files as of one moment. The volume's users are the containers that mount it. */
+/*
+ * A backup should show a volume's files as of one moment, with as little downtime as possible for its *users*, the containers that mount
+ * it. A *capture* is a strategy for that. There are three:
+ * - `liveCapture` reads the files while the users run. It needs no downtime, but the files may be inconsistent with each other.
+ * - `DirectoryCapture` uploads most files in advance, and takes only the last changes while the users are frozen or stopped.
+ * - `fileCapture` copies a single bind-mounted file.
+ */
+
+/** The steps of a capture, in the order of their calls. `take` may be called several times. */
 export interface Capture {
   /** Does the work that needs no downtime, such as the first pass: an upload of all files while the volume's users run. */
   prepare(scope: AbortSignal): Promise<void>;
@@ -127,10 +135,12 @@ const orStageError = <T>(work: Promise<T>, scope: AbortSignal): Promise<T> =>
  */
 export class DirectoryCapture implements Capture {
   readonly #source: CaptureSource;
+  /** Undefined if the stage could not be created, or was given up after a failure. */
   #stage: Stage | undefined;
-  #first: Saved | undefined;
+  /** The snapshot that `prepare` has stored. It is undefined for an empty volume. */
+  #firstPass: Saved | undefined;
   /** The backup, if it is complete before the users resume. */
-  #taken: Captured | undefined;
+  #finishedBackup: Captured | undefined;
   /** Why there is no stage, for the backup's warning. */
   #whyDirect: string;
 
@@ -143,7 +153,8 @@ export class DirectoryCapture implements Capture {
 
   async prepare(scope: AbortSignal): Promise<void> {
     await this.#tryOnStage(scope, (stage) => stage.begin(scope));
-    const first = (this.#first = await firstPass(this.#source, scope));
+    const first = await firstPass(this.#source, scope);
+    this.#firstPass = first;
     if (first !== undefined)
       await this.#tryOnStage(scope, (stage) =>
         stage.createPlaceholders(this.#source.repository, first.id, scope),
@@ -169,38 +180,39 @@ export class DirectoryCapture implements Capture {
    * Without placeholders there is nothing to prove, and the tree is saved in one pass.
    */
   async finish(scope: AbortSignal): Promise<Captured> {
-    if (this.#taken !== undefined) return this.#taken;
+    if (this.#finishedBackup !== undefined) return this.#finishedBackup;
     const stage = this.#stage;
     assert(stage !== undefined, 'nothing was taken');
-    const unmodified = await orStageError(stage.beginTree(scope), scope);
-    const save = (parent: string | undefined, added: number): Promise<string> =>
-      this.#saveProven(stage.tree, parent, { added, changed: 0, unmodified }, scope);
-    const base = unmodified > 0 ? await save(this.#first?.id, 0) : undefined;
+    const placeholders = await orStageError(stage.beginTree(scope), scope);
+    const saveExpecting = (added: number, parent: string | undefined): Promise<string> =>
+      this.#saveProven(stage.tree, parent, { added, changed: 0, unmodified: placeholders }, scope);
+    const base = placeholders > 0 ? await saveExpecting(0, this.#firstPass?.id) : undefined;
     const copies = await orStageError(stage.completeTree(scope), scope);
-    if (base !== undefined) return { id: await save(base, copies), tags: [] };
+    if (base !== undefined) return { id: await saveExpecting(copies, base), tags: [] };
     return saveTree(this.#source, stage.tree, { stallMs: stallMs.running }, scope);
   }
 
   /** Copies the changes to the stage. If nothing has changed and the first pass had no error, the first pass's snapshot is the backup. */
   async #takeChanges(stage: Stage, scope: AbortSignal): Promise<void> {
-    const first = this.#first;
+    const first = this.#firstPass;
     const isChanged = await stage.list(scope);
-    if (isChanged || first === undefined || first.error !== undefined) await stage.copy(scope);
-    else this.#taken = { id: first.id, tags: [] };
+    const isFirstPassComplete = first !== undefined && first.error === undefined;
+    if (isFirstPassComplete && !isChanged) this.#finishedBackup = { id: first.id, tags: [] };
+    else await stage.copy(scope);
   }
 
   /** Lets restic read the volume itself. A rehearsal uploads the changes in advance, so that less is left for the downtime. */
   async #takeDirectly(scope: AbortSignal, isQuiesced: boolean): Promise<void> {
     const { repository, dir, tags } = this.#source;
-    const options = {
-      parent: this.#first?.id,
-      stallMs: stallMs[isQuiesced ? 'stopped' : 'running'],
-    };
+    const parent = this.#firstPass?.id;
+    if (!isQuiesced) {
+      if (await isEmptyDir(dir)) return;
+      await repository.saveLive({ parent, stallMs: stallMs.running, tags, source: dir }, scope);
+      return;
+    }
     const warning = `its services had to wait for the repository, because the node could not copy the changes locally: ${this.#whyDirect}`;
-    if (isQuiesced)
-      this.#taken = { ...(await saveTree(this.#source, dir, options, scope)), warning };
-    else if (!(await isEmptyDir(dir)))
-      await repository.saveLive({ ...options, tags, source: dir }, scope);
+    const saved = await saveTree(this.#source, dir, { parent, stallMs: stallMs.stopped }, scope);
+    this.#finishedBackup = { ...saved, warning };
   }
 
   /** Saves the stage's tree, and throws a `StageError` unless restic counts the expected added, changed and unmodified files. */
@@ -225,7 +237,8 @@ export class DirectoryCapture implements Capture {
     if (stage === undefined) return;
     await work(stage).catch(async (error: unknown) => {
       scope.throwIfAborted();
-      [this.#stage, this.#whyDirect] = [undefined, errorText(error)];
+      this.#stage = undefined;
+      this.#whyDirect = errorText(error);
       await removeTree(dirname(stage.tree));
     });
   }

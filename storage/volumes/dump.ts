@@ -23,6 +23,16 @@ export interface Dump extends Pick<Launched, 'stdout' | 'done'> {
   readonly warning?: string;
 }
 
+/** The container in which a dump runs. */
+interface DumpTarget {
+  readonly engine: EngineClient;
+  readonly container: string;
+  /** The values to redact from the dump's error output. */
+  readonly variables: readonly PrivateValue[];
+  /** An environment variable, `NAME=VALUE`, by which the dump's processes can be found and killed. The engine cannot stop an exec. */
+  readonly mark: string;
+}
+
 /** Shells that report a failure anywhere in a pipeline. bash is the fallback, because Debian 12's sh lacks `pipefail`. */
 const strictShells = [
   ['sh', '-o', 'pipefail'],
@@ -44,47 +54,63 @@ export async function launchDump(
 ): Promise<Dump> {
   const container = await containerFor(engine, plan);
   const variables = await variablesOf(engine, container, scope);
-  // The engine cannot stop an exec. So the dump's processes are marked with an environment variable, by which `endScript` finds them.
-  const jobMarkPrefix = `NATSWARM_DUMP=${jobId}-`;
-  const mark = jobMarkPrefix + randomUUID();
-  // Failures are ignored: in a container without `sh` or `grep`, the dump keeps running.
-  const killMarked = (marked: string): Promise<unknown> =>
-    execIn(engine, container, ['sh', '-c', endScript, marked], {
-      scope: timeoutSignal(endTimeoutMs),
-    }).catch(() => undefined);
-  // End any earlier dump of this job, which a killed daemon may have left running.
-  await killMarked(jobMarkPrefix);
-  const start = (command: readonly string[], tolerated?: number): Dump => {
-    const stdout = new PassThrough().on('error', () => undefined);
-    const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
-    const done = execIn(engine, container, command, { scope, env: [mark], onOutput })
-      .finally(() => stdout.end())
-      .then(
-        (exit) => {
-          const stderr = redact(exit.stderr, variables);
-          requireSuccess('the dump command', { ...exit, stderr }, tolerated);
-        },
-        (error: unknown) => {
-          scope.throwIfAborted();
-          throw new Error(`the dump command failed: ${errorText(error)}`);
-        },
-      );
-    done.catch(() => killMarked(mark));
-    return { stdout, done };
+  const target: DumpTarget = {
+    engine,
+    container,
+    variables,
+    mark: markPrefixOf(jobId) + randomUUID(),
   };
+  // End any earlier dump of this job, which a killed daemon may have left running.
+  await killMarked(target, markPrefixOf(jobId));
+
   const [program, flag, script = ''] = plan.command;
   // A script with a pipe (`|`, not `||`) runs in a shell with pipefail if there is one, so that a failed dump is not saved as a backup.
   const hasPipeline = program === 'sh' && flag === '-c' && /(?<!\|)\|(?!\|)/.test(script);
-  if (!hasPipeline) return start(plan.command);
+  if (!hasPipeline) return startDump(target, plan.command, scope);
   for (const shell of strictShells) {
     const probe = execIn(engine, container, [...shell, '-c', ':'], { scope });
     if ((await probe.catch(() => undefined))?.code === 0)
-      return start([...shell, ...plan.command.slice(1)], brokenPipe);
+      return startDump(target, [...shell, ...plan.command.slice(1)], scope, brokenPipe);
   }
   const warning =
     'the container has no shell with pipefail, so a failure inside the dump’s pipeline would go unnoticed. Remove the pipeline; restic compresses the dump itself';
-  return { ...start(plan.command), warning };
+  return { ...startDump(target, plan.command, scope), warning };
 }
+
+/** Runs a command and streams its output. If it fails or is aborted, its remaining processes are killed. */
+function startDump(
+  target: DumpTarget,
+  command: readonly string[],
+  scope: AbortSignal,
+  toleratedExitCode?: number,
+): Dump {
+  const { engine, container, variables, mark } = target;
+  const stdout = new PassThrough().on('error', () => undefined);
+  const onOutput = (data: Uint8Array): Promise<void> => within(scope, writeTo(stdout, data));
+  const done = execIn(engine, container, command, { scope, env: [mark], onOutput })
+    .finally(() => stdout.end())
+    .then(
+      (exit) => {
+        const stderr = redact(exit.stderr, variables);
+        requireSuccess('the dump command', { ...exit, stderr }, toleratedExitCode);
+      },
+      (error: unknown) => {
+        scope.throwIfAborted();
+        throw new Error(`the dump command failed: ${errorText(error)}`);
+      },
+    );
+  done.catch(() => killMarked(target, mark));
+  return { stdout, done };
+}
+
+/** Returns the beginning that the marks of all dumps of one job share. */
+const markPrefixOf = (jobId: string): string => `NATSWARM_DUMP=${jobId}-`;
+
+/** Kills the processes whose environment contains the mark. Failures are ignored: without `sh` or `grep`, the dump keeps running. */
+const killMarked = ({ engine, container }: DumpTarget, mark: string): Promise<unknown> =>
+  execIn(engine, container, ['sh', '-c', endScript, mark], {
+    scope: timeoutSignal(endTimeoutMs),
+  }).catch(() => undefined);
 
 /**
  * Returns the values of the container's environment variables, to redact them from the dump's error output, because they may be

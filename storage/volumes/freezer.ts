@@ -2,7 +2,11 @@ import { once } from 'node:events';
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { ifAbsent } from '../../engine/docker-errors.ts';
 import type { EngineClient } from '../../engine/engine-client.ts';
-import { inspectContainer, unpauseContainer } from '../../engine/engine-containers.ts';
+import {
+  inspectContainer,
+  type InspectedContainer,
+  unpauseContainer,
+} from '../../engine/engine-containers.ts';
 import { exitCodes, startWatchdog } from '../../engine/freeze-watchdog.ts';
 import { Queue, within } from '../../lib/async.ts';
 import { pause, systemClock } from '../../lib/clock.ts';
@@ -111,10 +115,16 @@ export class Freezer {
     for (const id of new Set([...frozen, ...writers])) {
       const { Name = `/${id}`, State } =
         (await inspectContainer(this.#engine, id).catch(ifAbsent)) ?? {};
-      // A container may have written if it is gone, if it runs unpaused, or if it has started or exited since the freeze began.
-      const changedAt = State && Date.parse(State.Running ? State.StartedAt : State.FinishedAt);
-      if (State === undefined || (State.Running && !State.Paused) || Number(changedAt) >= since)
+      if (mayHaveWritten(State, since))
         throw new Error(`container ${Name.slice(1)} ran during the freeze`);
     }
   }
+}
+
+/** Reports whether a container may have written during a freeze that began at `since`. A removed container has no state. */
+function mayHaveWritten(state: InspectedContainer['State'] | undefined, since: number): boolean {
+  if (state === undefined) return true;
+  if (state.Running && !state.Paused) return true;
+  const startedOrExitedAt = Date.parse(state.Running ? state.StartedAt : state.FinishedAt);
+  return startedOrExitedAt >= since;
 }

@@ -29,7 +29,9 @@ export async function checkInnerMounts(
   const unlisted = points.filter((point) => !isListed(point));
   const isIgnored = (path: string): boolean => isListed(path) || points.includes(path);
   const omittedDisks: string[] = [];
-  for (const point of listedInside === undefined ? [] : unlisted) {
+  const onlyWarns = listedInside === undefined;
+  const pointsToSearch = onlyWarns ? [] : unlisted;
+  for (const point of pointsToSearch) {
     // Network storage is never read, because it may hang.
     if (!(await isOnLocalType(point)) || isZfsSnapshot(point)) continue;
     const isEmpty = await holdsNothing(point, isIgnored).catch(() => false);
@@ -37,11 +39,13 @@ export async function checkInnerMounts(
   }
   // A job can back up several directories, all of which show its message.
   const snapshot = `the snapshot of ${volumeDisplayName(name)}`;
-  const [disk] = omittedDisks;
-  if (disk === undefined)
-    return unlisted[0] && `${snapshot} omits ${unlisted[0]}, which is another file system`;
-  const others =
-    omittedDisks.length > 1 ? `. The same applies to ${omittedDisks.slice(1).join(', ')}` : '';
+  const [disk, ...otherDisks] = omittedDisks;
+  if (disk === undefined) {
+    const [omittedPoint] = unlisted;
+    if (omittedPoint === undefined) return undefined;
+    return `${snapshot} omits ${omittedPoint}, which is another file system`;
+  }
+  const others = otherDisks.length > 0 ? `. The same applies to ${otherDisks.join(', ')}` : '';
   throw new FinalError(
     `${snapshot} was saved, but it omits ${disk}, which is another local file system with files. Add "${disk}" to the service's label ${directoriesLabel} to track it, or "${disk}=none" to exclude it. Beside a manual backup job, a tracked disk needs its own "natswarm volume backup"${others}`,
   );

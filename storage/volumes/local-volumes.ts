@@ -69,7 +69,14 @@ type JobOf<Do> = Extract<VolumeJob, { do: Do }>;
  */
 const legacyTransferId = 'incoming';
 
-/** Measures, moves, imports, restores and erases this node's local volumes and tracked directories, at the leader's request. */
+/**
+ * Measures, moves, imports, restores and erases this node's local volumes and tracked directories (bind-mounted host paths), at the
+ * leader's request.
+ *
+ * A move, import or restore is a *transfer*, which the leader drives step by step through `run`. Incoming data never goes into the volume
+ * itself. It fills a *spare*, a second volume, and only the last step exchanges the files of the two. An earlier failure therefore leaves
+ * the volume unchanged. The source node of a move serves its files after `offer`, and afterwards its copy gets a `mark` as outdated.
+ */
 export class LocalVolumes implements VolumeStorage {
   readonly sender: VolumeSender;
   /** The port of the listener through which `sender` serves other nodes. */
@@ -78,15 +85,16 @@ export class LocalVolumes implements VolumeStorage {
   readonly #peers: PeerPorts;
   readonly #spares: Spares;
   readonly #paths: PathClassifier;
-  readonly #sizes = new VolumeSizes(systemClock, (dir) => diskUsage(dir, this.#forever));
+  readonly #sizes = new VolumeSizes(systemClock, (dir) => diskUsage(dir, this.#neverAborted));
   readonly #observer: VolumeObserver;
   /** The streams of the imports that wait for their upload, by volume name. `open` hands each stream out once. */
   readonly #imports = new Map<string, ByteStream>();
   /** The spares of the moves that this process has prepared. The spare of any other move may have been damaged by a power failure. */
   readonly #intactSpares = new Set<string>();
-  readonly #forever = new AbortController().signal;
+  readonly #neverAborted = new AbortController().signal;
   #cachedDirs: { readonly dirs: EngineDirs; readonly until: number } | undefined;
-  #usage: Promise<DiskUsage> | undefined;
+  /** The running query for the disk usage, which concurrent callers share. */
+  #pendingUsage: Promise<DiskUsage> | undefined;
 
   constructor(engine: EngineClient, peers: PeerPorts) {
     this.#engine = engine;
@@ -104,9 +112,11 @@ export class LocalVolumes implements VolumeStorage {
       .filter(({ Name }) => isVolumeName(Name) && !/^[0-9a-f]{64}$/.test(Name))
       .map(({ Name, Driver, Options }) => {
         const isShared = !isNodeLocal(Driver, Options);
-        const [device = '', addr] = [Options?.['device'], serverAddressIn(Options)];
-        if (!device && !addr) return [Name, isShared];
-        return addr === undefined ? [Name, isShared, device] : [Name, isShared, device, addr];
+        const device = Options?.['device'] ?? '';
+        const serverAddress = serverAddressIn(Options);
+        if (!device && !serverAddress) return [Name, isShared];
+        if (serverAddress === undefined) return [Name, isShared, device];
+        return [Name, isShared, device, serverAddress];
       });
   }
 
@@ -114,14 +124,17 @@ export class LocalVolumes implements VolumeStorage {
   async space(): Promise<EngineDisks> {
     if (this.#cachedDirs === undefined || performance.now() > this.#cachedDirs.until)
       this.#cachedDirs = {
-        dirs: await engineDirs(this.#engine, this.#forever),
+        dirs: await engineDirs(this.#engine, this.#neverAborted),
         until: performance.now() + 600_000,
       };
     return disksAt(this.#cachedDirs.dirs);
   }
 
   usage(): Promise<DiskUsage> {
-    return (this.#usage ??= engineUsage(this.#engine).finally(() => (this.#usage = undefined)));
+    this.#pendingUsage ??= engineUsage(this.#engine).finally(() => {
+      this.#pendingUsage = undefined;
+    });
+    return this.#pendingUsage;
   }
 
   /** Reports a volume's size and state. Like `list` and `run`, it first completes any exchange that a crash has interrupted. */
@@ -148,10 +161,12 @@ export class LocalVolumes implements VolumeStorage {
   async offer(offer: VolumeOffer): Promise<number> {
     if (this.port === undefined)
       throw volumeRefusal('the source does not listen for other nodes (--image-port)');
-    if (offer.isFinal) await untilUnused(this.#engine, offer.volume, stopTimeoutMs, this.#forever);
+    if (offer.isFinal)
+      await untilUnused(this.#engine, offer.volume, stopTimeoutMs, this.#neverAborted);
     const volume = await plainVolume(this.#engine, offer.volume);
     const dataId = await dataIdOf(volume);
-    if ((offer.dataId ?? dataId) !== dataId)
+    const expectedDataId = offer.dataId ?? dataId;
+    if (dataId !== expectedDataId)
       throw volumeRefusal(`volume ${offer.volume} was deleted and created again during the move`);
     const mark = await readMark(volume);
     // A mark says that the data has moved to another node. If that move is later than any that the leader knows, this copy is outdated.
@@ -184,7 +199,7 @@ export class LocalVolumes implements VolumeStorage {
 
   /** Opens the tar stream of a volume's import or export. `snapshot` is an export that tolerates running containers. */
   async open({ volume, use }: VolumeArchive): Promise<ByteStream> {
-    if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#forever);
+    if (use === 'export') await untilUnused(this.#engine, volume, 0, this.#neverAborted);
     if (use !== 'import') {
       const dir = directoryOf(volume, await findStore(this.#engine, volume));
       if (statSync(dir).isFile()) throw volumeRefusal(`${dir} is a file: copy it from its node`);
@@ -221,21 +236,9 @@ export class LocalVolumes implements VolumeStorage {
       case 'pull':
         return this.#pull(to, job, run);
       case 'import':
-        return this.#fillSpare(to, scope, async ({ Mountpoint }) => {
-          // An archive need not have an entry for its root directory, so the spare starts with the owner of the volume that it replaces.
-          if (presentDir) await setOwner(Mountpoint, await ownerOf(presentDir));
-          await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
-          return {};
-        });
-      case 'restore': {
-        const given = { ...run, job, volume: to.volume, presentDir };
-        return this.#fillSpare(to, scope, (spare) =>
-          withAttributeRetry(async (hasProtectedAttributes) => {
-            if (hasProtectedAttributes) await this.#spares.renew(to.spare, to.volume, scope);
-            return restoreSnapshot({ ...given, spare, hasProtectedAttributes });
-          }),
-        );
-      }
+        return this.#import(to, presentDir, run);
+      case 'restore':
+        return this.#restore(to, presentDir, job, run);
       case 'activate':
         return this.#activate(to, scope);
       case 'save-image':
@@ -251,7 +254,8 @@ export class LocalVolumes implements VolumeStorage {
 
   async #inspect(name: string, scope: AbortSignal): Promise<JobResult> {
     const volume = await plainVolume(this.#engine, name);
-    const [dir, at] = [directoryOf(name, volume), Date.now()];
+    const dir = directoryOf(name, volume);
+    const at = Date.now();
     await requireRsync('source', scope);
     // Later passes find changes by file times. A write through mmap updates the times only if the page was clean, so flush all pages.
     await flushDisk(dir, scope);
@@ -276,11 +280,13 @@ export class LocalVolumes implements VolumeStorage {
     const isEmpty = target === undefined || (await isEmptyDir(directoryOf(to.volume, target)));
     if (!isEmpty && !job.mayOverwrite) {
       const summary = await summarize(directoryOf(to.volume, target), scope);
-      const { hostname, source = job.isMove ? {} : undefined } = job;
+      // Only a move has a source volume that the message can compare with the target.
+      const defaultSource = job.isMove ? {} : undefined;
+      const { hostname, source = defaultSource } = job;
       throw volumeRefusal(occupiedTargetText(to.volume, { ...summary, hostname }, source));
     }
     // A file system that is mounted inside the target would move into the spare, and be erased with it.
-    // Only the host directory of a bind mount has `Notes`; a Docker volume does not.
+    // Only a tracked directory, which is recognized by its `Notes`, is checked for that.
     const [mounted] = target?.Notes ? await mountsBelow(target.Mountpoint) : [];
     if (mounted) throw volumeRefusal(`${mounted} is another file system: unmount it first`);
     if (job.isMove) await untilUnused(engine, to.volume, 0, scope);
@@ -307,6 +313,36 @@ export class LocalVolumes implements VolumeStorage {
     this.#intactSpares.delete(to.spare);
     await writeNote(spare, 'id', dataId);
     return isLegacyTransfer ? this.#activate(to, run.scope) : {};
+  }
+
+  /**
+   * Fills the spare from a tar archive that a client uploads.
+   * @param presentDir the directory of the volume that is to be replaced, if that exists
+   */
+  #import(to: Destination, presentDir: string | undefined, run: JobRun): Promise<JobResult> {
+    return this.#fillSpare(to, run.scope, async ({ Mountpoint }) => {
+      // An archive need not have an entry for its root directory, so the spare starts with the owner of the volume that it replaces.
+      if (presentDir) await setOwner(Mountpoint, await ownerOf(presentDir));
+      await receiveArchive(Mountpoint, run, (stream) => this.#imports.set(to.volume, stream));
+      return {};
+    });
+  }
+
+  /** Fills the spare from a backup. If the backup has protected extended attributes, a second attempt starts over with more privileges. */
+  #restore(
+    to: Destination,
+    presentDir: string | undefined,
+    job: JobOf<'restore'>,
+    run: JobRun,
+  ): Promise<JobResult> {
+    const { scope } = run;
+    const request = { ...run, job, volume: to.volume, presentDir };
+    return this.#fillSpare(to, scope, (spare) =>
+      withAttributeRetry(async (hasProtectedAttributes) => {
+        if (hasProtectedAttributes) await this.#spares.renew(to.spare, to.volume, scope);
+        return restoreSnapshot({ ...request, spare, hasProtectedAttributes });
+      }),
+    );
   }
 
   /** Empties the spare, lets `fill` write an import or a restore into it, and flushes it to the disk. */

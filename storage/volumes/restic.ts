@@ -91,16 +91,23 @@ export const isAbsentRepository = (error: unknown): boolean =>
 /** The running `restic init` calls, by repository location. A repository looks damaged until its creation has ended. */
 const creations = new Map<string, Promise<unknown>>();
 
-/** The restic repository of one volume. Call `open` before any other method. */
+/**
+ * The restic repository of one volume. The methods run restic as a sandboxed program. Call `open` first, because it selects the settings
+ * that the other methods use.
+ *
+ * A backup then has three steps. `save` stores a snapshot. `commit` tags it as complete, and only then does it count as a backup, so an
+ * interrupted run is never mistaken for one. `expire` finally deletes the snapshots that the retention no longer keeps.
+ */
 export class Repository {
   /**
-   * The interpretations of the secret, each as restic's environment variables. The first is the current interpretation. The others open
-   * a repository that has an earlier password or name.
+   * The sets of restic's environment variables that the secret yields. The first is the current one. The others open a repository that
+   * has an earlier password or name.
    */
-  readonly #readings: ResticSettings['readings'];
+  readonly #environments: ResticSettings['readings'];
   /** The PEM certificates of a private CA, or ''. */
   readonly #caCertificates: string;
   readonly #remote: RemoteRestic | undefined;
+  /** The environment with which `open` has succeeded. */
   #env: Labels;
   /** restic's cache directory. Without one, restic requests each directory of a snapshot from the repository. */
   cache: string | undefined;
@@ -109,38 +116,38 @@ export class Repository {
   constructor(settings: string, volume: string, remote?: RemoteRestic) {
     this.#remote = remote;
     const { readings, roots } = resticSettings(settings, volume);
-    this.#readings = readings;
+    this.#environments = readings;
     this.#caCertificates = roots;
     this.#env = readings[0];
   }
 
   get #location(): string {
-    return this.#readings[0]['RESTIC_REPOSITORY'] ?? '';
+    return this.#environments[0]['RESTIC_REPOSITORY'] ?? '';
   }
 
   /**
-   * Opens the repository, or creates it if `mayCreate`, and resolves with its snapshots. It tries each interpretation of the secret
-   * (`#readings`), and later commands use the interpretation that worked. If all fail, it rejects with the error of the first attempt.
+   * Opens the repository, or creates it if `mayCreate`, and resolves with its snapshots. It tries each of the secret's environments in
+   * turn. If all fail, it rejects with the error of the first attempt.
    */
   open(scope: AbortSignal, mayCreate = false): Promise<readonly StoredSnapshot[]> {
     return withPrograms(
       scope,
-      async (own) => {
+      async (childScope) => {
         await creations.get(this.#location);
         let failure: unknown;
-        for (const env of this.#readings) {
+        for (const env of this.#environments) {
           this.#env = env;
           try {
-            return await this.#snapshots(own, fatalOpenError);
+            return await this.#snapshots(childScope, fatalOpenError);
           } catch (error) {
             failure ??= error;
           }
         }
+        if (!mayCreate || childScope.aborted) throw failure;
         // Two concurrent creations damage a repository permanently. Another backup, such as the successor of a cancelled backup, may have
         // begun a creation meanwhile. In that case `open` starts over, which waits for that creation.
-        if (!mayCreate || own.aborted) throw failure;
-        if (creations.has(this.#location)) return this.open(own, true);
-        this.#env = this.#readings[0];
+        if (creations.has(this.#location)) return this.open(childScope, true);
+        this.#env = this.#environments[0];
         await this.#create(failure);
         return [];
       },
@@ -154,19 +161,20 @@ export class Repository {
    * @param failure why the repository could not be opened
    */
   async #create(failure: unknown): Promise<void> {
-    const init = (own: AbortSignal) => this.#init(own, isAbsentRepository(failure));
+    const init = (childScope: AbortSignal) => this.#init(childScope, isAbsentRepository(failure));
     const creation = withPrograms(new AbortController().signal, init, listLimit);
     creations.set(
       this.#location,
       Promise.allSettled([creation]).then(() => creations.delete(this.#location)),
     );
-    // If restic says that the repository already exists, the error of opening it, such as a wrong password, is the one that helps.
     await creation.catch((error: unknown) => {
       const text = errorText(error);
-      if (!text.includes('already contains keys')) throw text.includes('already') ? failure : error;
-      throw new Error(
-        `${withoutCredentials(this.#location)} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
-      );
+      if (text.includes('already contains keys'))
+        throw new Error(
+          `${withoutCredentials(this.#location)} has a key, but no config file, as after an interrupted creation. If it has no files below data/, delete it`,
+        );
+      // If the repository already exists, the error of opening it, such as a wrong password, is the one that helps.
+      throw text.includes('already') ? failure : error;
     });
   }
 
@@ -198,15 +206,20 @@ export class Repository {
 
   /** Clears the locks of interrupted runs. Does nothing if a lock belongs to a restic process that still runs on this host. */
   async unlock(scope: AbortSignal): Promise<void> {
-    const clear = async (own: AbortSignal): Promise<void> => {
-      const ids = (await this.#run(['list', 'locks', '--no-lock'], own)).match(/^\w+$/gm) ?? [];
+    const clear = async (childScope: AbortSignal): Promise<void> => {
+      const ids =
+        (await this.#run(['list', 'locks', '--no-lock'], childScope)).match(/^\w+$/gm) ?? [];
       for (const id of ids.slice(0, locksReadMax)) {
         // The lock's holder may have removed the lock since it was listed.
-        const lock = await this.#run(['cat', 'lock', '--no-lock', id], own).catch(() => '{}');
+        const lock = await this.#run(['cat', 'lock', '--no-lock', id], childScope).catch(
+          () => '{}',
+        );
         if (await isHeldHere(lock)) return;
       }
       if (ids.length > 0)
-        await this.#run(['unlock'], own, { sandbox: { ...maintenanceSandbox, isAlone: true } });
+        await this.#run(['unlock'], childScope, {
+          sandbox: { ...maintenanceSandbox, isAlone: true },
+        });
     };
     await withPrograms(scope, clear, listLimit);
   }
@@ -221,26 +234,17 @@ export class Repository {
   /**
    * Stores a snapshot of files that may vanish meanwhile. Unlike `save`, it returns the error about unreadable files instead of rejecting.
    */
-  saveLive(
-    { tags, source, parent, stallMs, trustsTimes }: SaveOptions,
-    scope: AbortSignal,
-  ): Promise<Saved> {
+  saveLive(options: SaveOptions, scope: AbortSignal): Promise<Saved> {
+    const { tags, source, stallMs } = options;
     const why = `the backup has made no progress for ${(stallMs ?? 0) / 1_000} s`;
     return withPrograms(
       scope,
-      async (own, extend) => {
+      async (childScope, extend) => {
         const isDir = typeof source === 'string';
-        const sourceArgs = isDir
-          ? [
-              parent ? `--parent=${parent}` : '--force',
-              ...(trustsTimes ? ['--ignore-inode'] : []),
-              '.',
-            ]
-          : ['--stdin', '--stdin-filename=dump'];
         const restic = this.#launch(
-          ['backup', '--json', hostFlag, `--tag=${tags.join()}`, ...sourceArgs],
+          ['backup', '--json', hostFlag, `--tag=${tags.join()}`, ...sourceArgsOf(options)],
           {
-            scope: own,
+            scope: childScope,
             giveUpOn: unwritable,
             sandbox: {
               capabilities: touchingFiles,
@@ -250,12 +254,8 @@ export class Repository {
             ...(isDir && { cwd: source }),
           },
         );
-        const written = isDir || feed(restic, source);
-        const ended = restic.done.then(
-          () => undefined,
-          (error: Error) =>
-            exitCodeIn(error) === unreadableExitCode ? error : Promise.reject(error),
-        );
+        const written = isDir ? undefined : feed(restic, source);
+        const ended = unreadableFilesError(restic);
         const [summary, error] = await Promise.all([summaryOf(restic, extend), ended, written]);
         if (summary === undefined) throw error ?? new Error('restic has stored no snapshot');
         return { ...summary, error };
@@ -272,8 +272,10 @@ export class Repository {
   ): Promise<void> {
     return withPrograms(
       scope,
-      (own, extend) => {
-        const restic = this.#launch(['--quiet', 'ls', '--json', '--no-lock', id], { scope: own });
+      (childScope, extend) => {
+        const restic = this.#launch(['--quiet', 'ls', '--json', '--no-lock', id], {
+          scope: childScope,
+        });
         restic.stdin.end();
         return read(storedFilesOf(restic, extend));
       },
@@ -296,18 +298,18 @@ export class Repository {
       completeSnapshots(stored).some((one) => tagOf(one, 'run') === run);
     return withPrograms(
       scope,
-      async (limited) => {
+      async (childScope) => {
         // The exit code of `restic tag` proves nothing: an append-only server keeps the tagged copy but refuses to delete the original.
         await this.#run(
           ['tag', `--add=${[snapshotTags.complete, ...extraTags].join()}`, id],
-          limited,
+          childScope,
         ).catch(() => undefined);
-        const tagged = await this.#snapshots(limited);
+        const tagged = await this.#snapshots(childScope);
         if (hasCompleteRun(tagged)) return tagged;
         // Tagging has failed, so a receipt is stored instead: an almost empty snapshot whose tags declare the snapshot `id` complete.
         const tags = [...identityTags, ...extraTags, `${snapshotTags.receipt}=${id}`];
-        await this.save({ tags, source: placeholder }, limited);
-        const stored = await this.#snapshots(limited);
+        await this.save({ tags, source: placeholder }, childScope);
+        const stored = await this.#snapshots(childScope);
         if (!hasCompleteRun(stored)) throw new Error('the repository does not list the snapshot');
         return stored;
       },
@@ -378,9 +380,9 @@ export class Repository {
       '--no-lock',
       ...(hasSparse ? ['--sparse'] : []),
     ];
-    await withPrograms(scope, async (own) => {
+    await withPrograms(scope, async (childScope) => {
       const restic = this.#launch(['restore', ...flags, id, '--target=.'], {
-        scope: own,
+        scope: childScope,
         cwd,
         giveUpOn: needsAdmin ? undefined : attributeRefused,
         sandbox: { capabilities: restoringFiles(needsAdmin), ...this.#sandboxView('ro', 'rw') },
@@ -411,8 +413,8 @@ export class Repository {
     scope: AbortSignal,
     options: Partial<LaunchOptions> = {},
   ): Promise<string> {
-    return withPrograms(scope, (own) =>
-      readOutput(this.#launch(['--quiet', ...args], { ...options, scope: own })),
+    return withPrograms(scope, (childScope) =>
+      readOutput(this.#launch(['--quiet', ...args], { ...options, scope: childScope })),
     );
   }
 
@@ -445,6 +447,22 @@ export class Repository {
     return { ...restic, done };
   }
 }
+
+/** Returns the arguments that tell `restic backup` what to read: its stdin, or its working directory. */
+function sourceArgsOf({ source, parent, trustsTimes }: SaveOptions): readonly string[] {
+  if (typeof source !== 'string') return ['--stdin', '--stdin-filename=dump'];
+  // `--force` reads every file. Without it, restic would choose a parent itself.
+  const args = [parent ? `--parent=${parent}` : '--force'];
+  if (trustsTimes) args.push('--ignore-inode');
+  return [...args, '.'];
+}
+
+/** Waits for `restic backup` to exit. Resolves with its error if it only failed to read some files, and rejects for any other failure. */
+const unreadableFilesError = ({ done }: Launched): Promise<Error | undefined> =>
+  done.then(
+    () => undefined,
+    (error: Error) => (exitCodeIn(error) === unreadableExitCode ? error : Promise.reject(error)),
+  );
 
 /** Lets `source` write restic's input, and closes it. */
 async function feed(

@@ -9,6 +9,8 @@ import { inspectContainer } from '../../engine/engine-containers.ts';
 import { mountsOfProcess } from '../mounts.ts';
 import { containersUsing, mountsOfStore } from './stores.ts';
 
+type Container = Awaited<ReturnType<typeof containersUsing>>[number];
+
 const statOf = (path: string): Promise<Stats | undefined> => stat(path).catch(() => undefined);
 
 /**
@@ -22,24 +24,33 @@ export async function requireSameFiles(
   await requireSameMounts(Mountpoint);
   for (const container of await containersUsing(engine, Name)) {
     const { State } = (await inspectContainer(engine, container.Id).catch(() => undefined)) ?? {};
-    const [pid, startedAt] = [State?.Pid ?? 0, Date.parse(State?.StartedAt ?? '')];
+    const pid = State?.Pid ?? 0;
+    const startedAt = Date.parse(State?.StartedAt ?? '');
     // Skip the container unless the PID really is its process. The engine may be in another PID namespace than the daemon.
     const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
     if (!cgroups.includes(container.Id)) continue;
-    const replaced: (typeof container.Mounts)[number][] = [];
-    for (const mount of container.Mounts)
-      if (mount.Type === 'bind' && mount.RW && !holdsNoData(mount.Source))
-        if (await writesElsewhere(pid, mount.Source, mount.Destination, startedAt))
-          replaced.push(mount);
-    if (!mountsOfStore(container, Name).some((one) => replaced.includes(one))) continue;
-    // The advice covers all replaced mounts, because a restart loses the writes to each of them. The advice uses tar, because
-    // `docker cp` would mount and copy the node's files instead of the container's files.
-    const name = container.Names[0]?.slice(1) ?? container.Id;
-    const save = `docker exec ${shellWord(name)} tar -c ${shellWords(replaced.map(({ Destination }) => Destination))} >saved.tar`;
-    throw new Error(
-      `container ${name} has other files than the node, because something has replaced ${replaced.map(({ Source }) => Source).join(' and ')} since it started. Save its files with "${save}", put them in place on the node, and restart it`,
-    );
+    const replaced: Container['Mounts'] = [];
+    for (const mount of container.Mounts) {
+      const mayReceiveData = mount.Type === 'bind' && mount.RW && !holdsNoData(mount.Source);
+      if (!mayReceiveData) continue;
+      if (await writesElsewhere(pid, mount.Source, mount.Destination, startedAt))
+        replaced.push(mount);
+    }
+    const affectsBackup = mountsOfStore(container, Name).some((mount) => replaced.includes(mount));
+    if (affectsBackup) throw replacedMountsError(container, replaced);
   }
+}
+
+/**
+ * Returns the error that tells the user how to save a container's files. It covers all replaced mounts, because a restart loses the writes
+ * to each of them. It advises tar, because `docker cp` would mount and copy the node's files instead of the container's files.
+ */
+function replacedMountsError(container: Container, replaced: Container['Mounts']): Error {
+  const name = container.Names[0]?.slice(1) ?? container.Id;
+  const save = `docker exec ${shellWord(name)} tar -c ${shellWords(replaced.map(({ Destination }) => Destination))} >saved.tar`;
+  return new Error(
+    `container ${name} has other files than the node, because something has replaced ${replaced.map(({ Source }) => Source).join(' and ')} since it started. Save its files with "${save}", put them in place on the node, and restart it`,
+  );
 }
 
 /**
@@ -71,23 +82,24 @@ async function writesElsewhere(
   destination: string,
   startedAt: number,
 ): Promise<boolean> {
-  const [outside, mounts] = await Promise.all([statOf(source), mountsOfProcess(pid)]);
+  const [onHost, mounts] = await Promise.all([statOf(source), mountsOfProcess(pid)]);
   const points = mounts.map(({ point }) => point);
   // Docker mounts /etc/hostname in every container. A process without it has changed its root, so its mounts cannot be judged.
-  if (outside === undefined || !points.includes('/etc/hostname')) return false;
+  if (onHost === undefined || !points.includes('/etc/hostname')) return false;
   // All of the container's mount points are compared, because the destination path may lead through symbolic links.
-  const inside = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
-  if (inside.some((one) => one?.dev === outside.dev && one.ino === outside.ino)) return false;
-  if (outside.isDirectory()) return true;
+  const inContainer = await Promise.all(points.map((point) => statOf(`/proc/${pid}/root${point}`)));
+  if (inContainer.some((one) => one?.dev === onHost.dev && one.ino === onHost.ino)) return false;
+  if (onHost.isDirectory()) return true;
   // Editors save a file by replacing it. That loses nothing unless the container has written to the old file.
   const name = destination.slice(destination.lastIndexOf('/'));
   // The old file counts as written if it was modified after the container's start, or after the new file's creation if that is earlier.
-  const since = Math.min(startedAt, outside.birthtimeMs || outside.mtimeMs);
-  const written = points.find(
-    (point, i) => point.endsWith(name) && inside[i]?.isFile() && inside[i].mtimeMs > since,
+  const since = Math.min(startedAt, onHost.birthtimeMs || onHost.mtimeMs);
+  const writtenMountPoint = points.find(
+    (point, i) =>
+      point.endsWith(name) && inContainer[i]?.isFile() && inContainer[i].mtimeMs > since,
   );
-  if (written === undefined) return false;
-  return (await digestOf(`/proc/${pid}/root${written}`)) !== (await digestOf(source));
+  if (writtenMountPoint === undefined) return false;
+  return (await digestOf(`/proc/${pid}/root${writtenMountPoint}`)) !== (await digestOf(source));
 }
 
 async function digestOf(path: string): Promise<string> {

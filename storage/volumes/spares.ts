@@ -31,15 +31,20 @@ import { restoringFiles } from './sandbox.ts';
 import { createStore, findStore, listStores } from './stores.ts';
 
 /*
- * An exchange keeps its state in notes, which are small values stored beside a volume:
+ * Replaces a volume's files only once the new ones are complete. A move, import or restore first fills a *spare*, a separate volume. An
+ * *exchange* then swaps the files of the spare and of its *target*, so that the spare ends up with the replaced files.
+ *
+ * The daemon may crash during an exchange, and must then complete it. So the exchange keeps its state in notes, which are small values
+ * stored beside a volume:
  * - `intent`, on the spare: the plan of an exchange that has begun.
  * - `transfer`, on the target: the ID of the last transfer that has displaced its files.
  * - `id`: the data ID, which names the contents and therefore moves with the files.
  * - `sent`: when the files were sent to another node in a move.
  * - `file`, on the spare: it holds a single bind-mounted file instead of a directory.
  */
+
 /** A spare's labels: the name of its target volume, and the labels with which the exchange creates that volume if it is missing. */
-const spareLabels = { of: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
+const spareLabels = { target: 'natswarm.copy-of', labels: 'natswarm.copy-labels' } as const;
 
 /** The plan of an exchange. It is written to the spare before the first change, so that an interrupted exchange can be completed. */
 interface Intent {
@@ -51,8 +56,8 @@ interface Intent {
 }
 
 /**
- * Manages spares. A spare is a separate volume to which incoming data is written, and which is then exchanged with its target. The target
- * need not exist until then, so a failed transfer leaves no empty volume on which a task could start.
+ * Creates spares and exchanges them. The target need not exist before the exchange, so a failed transfer leaves no empty volume on which a
+ * task could start.
  */
 export class Spares {
   readonly #engine: EngineClient;
@@ -64,24 +69,27 @@ export class Spares {
     this.#engine = engine;
   }
 
-  /** Creates a spare for the volume `of`. An existing one is left as it is. */
-  async create(name: string, of: string, labels: Labels): Promise<EngineVolume> {
-    const Labels = { [spareLabels.of]: of, [spareLabels.labels]: JSON.stringify(labels) };
+  /** Creates a spare for the target volume. An existing one is left as it is. */
+  async create(name: string, targetName: string, labels: Labels): Promise<EngineVolume> {
+    const Labels = {
+      [spareLabels.target]: targetName,
+      [spareLabels.labels]: JSON.stringify(labels),
+    };
     await createStore(this.#engine, name, Labels);
-    return this.get(name, of);
+    return this.get(name, targetName);
   }
 
-  async get(name: string, of: string): Promise<EngineVolume> {
+  async get(name: string, targetName: string): Promise<EngineVolume> {
     const spare = await findStore(this.#engine, name);
-    if (spare?.Labels?.[spareLabels.of] === of) return spare;
+    if (spare?.Labels?.[spareLabels.target] === targetName) return spare;
     throw volumeRefusal(`volume ${name}, which holds the incoming data, was removed`);
   }
 
   /** Recreates a spare empty, to discard what an interrupted attempt has written. */
-  async renew(name: string, of: string, scope: AbortSignal): Promise<EngineVolume> {
-    const labels = labelsIn(await this.get(name, of));
+  async renew(name: string, targetName: string, scope: AbortSignal): Promise<EngineVolume> {
+    const labels = labelsIn(await this.get(name, targetName));
     await eraseVolume(this.#engine, name, scope);
-    return this.create(name, of, labels);
+    return this.create(name, targetName, labels);
   }
 
   /** Completes the exchanges that a crash has interrupted. No volume may be inspected before that. */
@@ -94,30 +102,30 @@ export class Spares {
 
   async #recover(): Promise<void> {
     const spares = (await listStores(this.#engine)).filter(
-      ({ Labels }) => Labels?.[spareLabels.of],
+      ({ Labels }) => Labels?.[spareLabels.target],
     );
     // Failures are ignored here. A failed exchange is tried again, and reports its error, when the leader repeats its request.
     await Promise.allSettled(spares.map((spare) => this.#complete(spare)));
   }
 
   /**
-   * Exchanges the contents of the spare and the volume `of`. Repeating the call for the same transfer does not exchange them back.
+   * Exchanges the contents of the spare and the target volume. Repeating the call for the same transfer does not exchange them back.
    * A refusal comes only before anything has changed. The result describes the target's new files, and its former files (`displaced`).
    */
   async exchange(
     name: string,
-    of: string,
+    targetName: string,
     transferId: string,
     scope: AbortSignal,
   ): Promise<JobResult> {
-    if (!(await this.isExchanged(of, transferId))) {
-      const spare = await this.get(name, of);
+    if (!(await this.isExchanged(targetName, transferId))) {
+      const spare = await this.get(name, targetName);
       if ((await readNote(spare, 'intent')) === undefined)
-        await this.#begin(name, spare, of, transferId, scope);
+        await this.#begin(name, spare, targetName, transferId, scope);
     }
     const spare = await findStore(this.#engine, name);
     if (spare) await this.#complete(spare);
-    const target = await plainVolume(this.#engine, of);
+    const target = await plainVolume(this.#engine, targetName);
     return compact({
       dataId: await dataIdOf(target),
       isEmpty: await isEmptyDir(target.Mountpoint),
@@ -127,8 +135,8 @@ export class Spares {
     });
   }
 
-  async isExchanged(of: string, transferId: string): Promise<boolean> {
-    const target = await findStore(this.#engine, of);
+  async isExchanged(targetName: string, transferId: string): Promise<boolean> {
+    const target = await findStore(this.#engine, targetName);
     return target !== undefined && (await readNote(target, 'transfer')) === transferId;
   }
 
@@ -136,14 +144,14 @@ export class Spares {
   async #begin(
     name: string,
     spare: EngineVolume,
-    of: string,
+    targetName: string,
     transferId: string,
     scope: AbortSignal,
   ): Promise<void> {
-    const target = await findStore(this.#engine, of);
-    if (target) requirePlain(of, target);
-    if (isDirectory(of)) await requireSameKind(spare, target);
-    await untilUnused(this.#engine, of, stopTimeoutMs, scope);
+    const target = await findStore(this.#engine, targetName);
+    if (target) requirePlain(targetName, target);
+    if (isDirectory(targetName)) await requireSameKind(spare, target);
+    await untilUnused(this.#engine, targetName, stopTimeoutMs, scope);
     await untilUnused(this.#engine, name, 0, scope);
     if (target && (await isOnOtherDisk(spare, target))) {
       const outgoing = await diskUsage(target.Mountpoint, scope);
@@ -170,26 +178,32 @@ export class Spares {
     const text = await readNote(spare, 'intent');
     if (text === undefined) return;
     const { transferId, incomingId, outgoingId, sent } = JSON.parse(text) as Intent;
-    const of = spare.Labels?.[spareLabels.of] ?? '';
-    await createStore(this.#engine, of, labelsIn(spare));
-    const target = await (isDirectory(of)
-      ? directoryAt(this.#engine, of)
-      : plainVolume(this.#engine, of));
+    const targetName = spare.Labels?.[spareLabels.target] ?? '';
+    await createStore(this.#engine, targetName, labelsIn(spare));
+    const target = await (isDirectory(targetName)
+      ? directoryAt(this.#engine, targetName)
+      : plainVolume(this.#engine, targetName));
     const incoming = notePath(spare, `incoming-${transferId}`);
-    const isFile = isDirectory(of) && (await holdsFile(spare));
+    const isFile = isDirectory(targetName) && (await holdsFile(spare));
     // These notes describe a bind mount's present directory, which is about to be replaced.
     for (const note of ['inode', 'started', 'origin']) await writeNote(target, note, undefined);
-    if ((await readNote(target, 'transfer')) !== transferId) {
+
+    const isTargetDisplaced = (await readNote(target, 'transfer')) === transferId;
+    if (!isTargetDisplaced) {
       if (!existsSync(incoming)) await rename(spare.Mountpoint, incoming);
       await (isFile
         ? this.#swapFile(spare, target, incoming)
         : this.#displace(spare, target, incoming));
       await writeNote(target, 'transfer', transferId);
     }
+
     // An empty directory also counts as vacant, because a deploy may have created it after the target's files were moved away.
     const isVacant = !existsSync(target.Mountpoint) || (await isEmptyDir(target.Mountpoint));
-    if (isVacant && existsSync(incoming) && !(await tryRename(incoming, target.Mountpoint)))
-      await this.#mirror(incoming, target.Mountpoint);
+    if (isVacant && existsSync(incoming)) {
+      const isRenamed = await tryRename(incoming, target.Mountpoint);
+      if (!isRenamed) await this.#mirror(incoming, target.Mountpoint);
+    }
+
     await writeNote(target, 'id', incomingId);
     await writeNote(spare, 'id', outgoingId);
     await writeNote(spare, 'sent', sent);
@@ -209,13 +223,15 @@ export class Spares {
     incoming: string,
   ): Promise<void> {
     const outgoing = notePath(spare, 'outgoing');
-    if (!existsSync(spare.Mountpoint)) {
+    const hasSavedOldFiles = existsSync(spare.Mountpoint);
+    if (!hasSavedOldFiles) {
       await mkdir(target, { recursive: true });
       if (!(await tryRename(target, spare.Mountpoint))) {
         await this.#mirror(target, outgoing);
         await rename(outgoing, spare.Mountpoint);
       }
     }
+    // The target still exists if it could not be renamed.
     if (existsSync(target)) await this.#mirror(incoming, target);
   }
 
@@ -227,15 +243,16 @@ export class Spares {
   ): Promise<void> {
     const copy = (from: string, to: string): Promise<unknown> =>
       outputOf(['cp', '-aT', '--remove-destination', '--', from, to], { scope: this.#forever });
-    const [outgoing, file] = [notePath(spare, 'outgoing'), join(incoming, singleFile)];
+    const outgoing = notePath(spare, 'outgoing');
     // Compose creates a directory in place of a missing file
     if (existsSync(target) && (await isEmptyDir(target))) await rmdir(target);
-    if (!existsSync(spare.Mountpoint)) {
+    const hasSavedOldFiles = existsSync(spare.Mountpoint);
+    if (!hasSavedOldFiles) {
       await mkdir(outgoing, { recursive: true });
       if (existsSync(target)) await copy(target, join(outgoing, singleFile));
       await rename(outgoing, spare.Mountpoint);
     }
-    await copy(file, target);
+    await copy(join(incoming, singleFile), target);
   }
 
   /** Makes `to` an exact copy of `from` with rsync. This is the fallback for a rename, which cannot cross file systems. */

@@ -47,13 +47,18 @@ export async function createStore(
   if (isDirectory(name)) {
     const { Notes = '' } = await directoryAt(engine, name);
     await mkdir(Notes, { recursive: true, mode: 0o700 });
-  } else if (directoryOfSpare(name) === undefined) await createVolume(engine, name, labels);
-  else if ((await findSpare(engine, name)) === undefined) {
-    const place = await placeOfSpare(engine, name);
-    await mkdir(place, { mode: 0o700 });
-    await mkdir(join(place, '_data'));
-    await writeFile(join(place, 'labels'), JSON.stringify(labels));
+    return;
   }
+  if (directoryOfSpare(name) === undefined) {
+    await createVolume(engine, name, labels);
+    return;
+  }
+  // The spare of a tracked directory is not an engine volume, so natswarm creates its files itself.
+  if ((await findSpare(engine, name)) !== undefined) return;
+  const place = await placeOfSpare(engine, name);
+  await mkdir(place, { mode: 0o700 });
+  await mkdir(join(place, '_data'));
+  await writeFile(join(place, 'labels'), JSON.stringify(labels));
 }
 
 /** Deletes a volume or a spare. Callers never pass a tracked directory, which belongs to its user. */
@@ -90,14 +95,15 @@ export function mountsOfStore(
   name: string,
 ): Container['Mounts'] {
   const path = pathOfDirectory(name);
-  return Mounts.filter(({ Type, Name, Source, RW }) =>
-    path === undefined
-      ? Name === name
-      : Type === 'bind' &&
-        (isWithin(Source, path) ||
-          isWithin(Source, linkTargets.get(name) ?? path) ||
-          (RW && isWithin(path, Source) && !isSystemPath(Source))),
-  );
+  if (path === undefined) return Mounts.filter(({ Name }) => Name === name);
+  const realPath = linkTargets.get(name) ?? path;
+  return Mounts.filter(({ Type, Source, RW }) => {
+    if (Type !== 'bind') return false;
+    const isInsideDirectory = isWithin(Source, path) || isWithin(Source, realPath);
+    if (isInsideDirectory) return true;
+    const isWritableParent = RW && isWithin(path, Source);
+    return isWritableParent && !isSystemPath(Source);
+  });
 }
 
 /** Lists the containers that mount any of the stores, running or not. */
