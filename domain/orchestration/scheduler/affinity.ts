@@ -42,10 +42,17 @@ import { donorsOf, isDonor } from '../volume-placement/takeover.ts';
 import { explainRefusal } from './explain.ts';
 import { type Filter, onNode } from './filter.ts';
 import type { NodeSet } from './node-set.ts';
-import { volumesFrom } from './volumes-from.ts';
+import { type VolumesFrom, volumesFrom } from './volumes-from.ts';
 
 // Places tasks that must or should run on a particular node: beside their local volumes or bind mounts, or beside the owner of a
-// sidecar. A volume's "home" is the node with its data. A "donor" is an earlier task whose anonymous volumes a new one takes over.
+// sidecar. The entry point is `affinityOf`. The terms:
+//
+// - A "slot" is one replica of a service. A "claim" is a slot's need for a local volume, and a "pinned" claim waits for its data.
+// - A volume's "home" is the node with its data.
+// - A "sidecar" joins the network namespace of another service's task, its "owner".
+// - A "donor" is an earlier task whose anonymous volumes a new one takes over.
+// - "Volume peers" are services that should get their volumes on the same node.
+// - The "awaited node" has the task's bind-mounted data, and was rebooting when the task was created.
 
 /** How long a new service waits for its volume peers (`natswarm.volumes.with`) to exist, ms. A deploy creates its services one by one. */
 const peersWaitMs = 30_000;
@@ -88,28 +95,36 @@ export function anyHasAffinity(view: View, first: Task, ids: readonly string[]):
   if (followsOtherService(first)) return true;
   // A global service's task is created with its node, so its own data cannot decide where it runs.
   if (first.nodeId !== '') return false;
-  const followsPath = (task: Task | undefined): boolean =>
-    awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
   const hasPaths = withSidecars(view, first).some(({ spec }) => dataPathsOf(spec).length > 0);
-  if (hasPaths && ids.some((id) => followsPath(view.task(id)))) return true;
+  if (hasPaths && ids.some((id) => followsHostPath(view, view.task(id)))) return true;
   if (volumePeersIn(first.serviceLabels).length + claimsOf(view, first).length > 0) return true;
+  const taskOf = (id: string): Task => view.task(id) ?? first;
   const donors = donorsOf(view, first.serviceId);
-  if (donors.size > 0 && ids.some((id) => donors.has((view.task(id) ?? first).slot))) return true;
-  const mayDiffer =
+  if (donors.size > 0 && ids.some((id) => donors.has(taskOf(id).slot))) return true;
+  const slotsMayDiffer =
     mayKeepAnonymous(first.serviceLabels) || sidecarsOf(view, first.serviceName).length > 0;
-  return (
-    mayDiffer &&
-    view.count('home') > 0 &&
-    ids.some((id) => hasAffinity(view, view.task(id) ?? first))
-  );
+  if (!slotsMayDiffer || view.count('home') === 0) return false;
+  return ids.some((id) => hasAffinity(view, taskOf(id)));
+}
+
+/** Reports whether the files of a bind mount tie the task to a node. */
+const followsHostPath = (view: View, task: Task | undefined): boolean =>
+  awaitsNode(task) || (task !== undefined && pinnedPathsOf(view, task).length > 0);
+
+/** Everything that draws one task to a node. */
+interface Ties {
+  readonly owner: Task | undefined;
+  /** The anonymous volumes of other services that the task mounts. */
+  readonly sourceVolumes: VolumesFrom;
+  readonly needs: readonly Need[];
+  readonly donor: Task | undefined;
+  readonly awaited: Node | undefined;
+  readonly paths: readonly PinnedPath[];
 }
 
 /**
- * Returns where a task with an affinity may run, or what it has to wait for before that can be decided. It works in three parts:
- * - Waits, in order: for a sidecar's owner, other services' volumes, the search for the task's volumes, the volumes themselves, a donor,
- * the reboot of the node with the data, and an earlier task that still writes to a bind mount. A `silentWait` shows no error.
- * - `required` filters, which a node must pass: the owner's node, pinned volumes and paths, and no outdated copy of a volume.
- * - `preferred` filters, which are dropped if no node passes them: unpinned volumes, the awaited node and the donor's node.
+ * Returns where a task with an affinity may run, or what it has to wait for before that can be decided. The task's ties become `required`
+ * filters, which a node must pass, and `preferred` filters, which are dropped if no node passes them.
  * @param homes This pass's uncommitted changes to volume records. The result's `take` writes to them.
  */
 export function affinityOf(
@@ -119,6 +134,31 @@ export function affinityOf(
   filters: readonly Filter[],
   now: number,
 ): Affinity | Wait {
+  const ties = tiesOf(view, homes, task, now);
+  if (isWait(ties)) return ties;
+  const { owner, sourceVolumes, needs, paths } = ties;
+  const required = [...filters, ...requiredFilters(ties)];
+  return {
+    attempts: attemptsFor(required, preferredFilters(ties), nearPeers(view, homes, task)),
+    explain: (nodes) => explainPins(view, needs.filter(isPinnedToCopy), paths, required, nodes),
+    take(nodeId) {
+      // A backup task only reads the volumes, so it is not recorded as their user.
+      if (!backupPlanOf(task.spec)) for (const need of needs) homes.place(need, nodeId, task.id);
+      return {
+        ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
+        ...(sourceVolumes.mounts.length > 0 && { volumesFrom: sourceVolumes.mounts }),
+        ...expectationsOf(view, task, needs, nodeId),
+      };
+    },
+  };
+}
+
+/**
+ * Collects the task's ties, or returns the first thing that the task has to wait for. In order, it waits for a sidecar's owner, other
+ * services' volumes, the search for its own volumes, those volumes, a donor, the reboot of the node with its data, and an earlier task
+ * that still writes to a bind mount. A `silentWait` shows no error.
+ */
+function tiesOf(view: View, homes: HomeDrafts, task: Task, now: number): Ties | Wait {
   // A removed service's task must not be placed: without the service's volume policy, that could change its volumes' homes.
   if (view.service(task.serviceId) === undefined && claimsOf(view, task).length > 0)
     return silentWait;
@@ -138,51 +178,57 @@ export function affinityOf(
     };
   const paths = pinnedPathsOf(view, task);
   if (paths.some((path) => isStillWritten(view, path, task))) return silentWait;
-  // If the reboot is abandoned, the usual rules apply again, but the node with the data is still preferred.
-  const nearData = awaited ? [onNode(({ id }) => id === awaited.id, 'its data is not on')] : [];
-  const placed = needs.filter(({ copies }) => copies.length > 0);
-  const pinned = placed.filter(({ isPinned }) => isPinned);
-  const required = [
-    ...filters,
-    ...(owner
-      ? [onNode(({ id }) => id === owner.nodeId, `${owner.serviceName} does not run on`)]
-      : []),
+  return { owner, sourceVolumes, needs, donor, awaited, paths };
+}
+
+const isPinnedToCopy = ({ isPinned, copies }: Need): boolean => isPinned && copies.length > 0;
+const prefersCopy = ({ isPinned, copies }: Need): boolean => !isPinned && copies.length > 0;
+
+const onNodeWithId = (nodeId: string, refusal: string): Filter =>
+  onNode(({ id }) => id === nodeId, refusal);
+
+const onAwaitedNode = ({ id }: Node): Filter => onNodeWithId(id, 'its data is not on');
+
+function requiredFilters({ owner, sourceVolumes, awaited, needs, paths }: Ties): readonly Filter[] {
+  return [
+    ...(owner ? [onNodeWithId(owner.nodeId, `${owner.serviceName} does not run on`)] : []),
     ...sourceVolumes.required,
-    ...(isRebooting(awaited) ? nearData : []),
-    ...pinned.map(atHome),
-    ...paths.map(({ nodeId, path }) => onNode(({ id }) => id === nodeId, `${path} is not on`)),
+    ...(awaited && isRebooting(awaited) ? [onAwaitedNode(awaited)] : []),
+    ...needs.filter(isPinnedToCopy).map(atHome),
+    ...paths.map(({ nodeId, path }) => onNodeWithId(nodeId, `${path} is not on`)),
     ...needs.map(avoidLeftovers),
   ];
-  const preferred = [
-    ...placed.filter(({ isPinned }) => !isPinned).map(atHome),
+}
+
+/** Returns the filters that a node should pass. Their refusal texts are never shown. */
+function preferredFilters({ needs, sourceVolumes, awaited, donor }: Ties): readonly Filter[] {
+  return [
+    ...needs.filter(prefersCopy).map(atHome),
     ...sourceVolumes.preferred,
-    ...nearData,
-    ...(donor ? [onNode(({ id }) => id === donor.nodeId, '')] : []),
+    // If its reboot is abandoned, the awaited node is no longer required, but it still has the data.
+    ...(awaited ? [onAwaitedNode(awaited)] : []),
+    ...(donor ? [onNodeWithId(donor.nodeId, '')] : []),
   ];
-  // The attempts are: all preferences plus the volume peers' nodes, then all preferences, then each preference alone. A filter that is only
-  // preferred needs no refusal text.
+}
+
+/**
+ * Returns the sets of filters to try. Each has the required filters, and adds in turn: all preferences and the volume peers' nodes, all
+ * preferences, each preference alone, and nothing.
+ */
+function attemptsFor(
+  required: readonly Filter[],
+  preferred: readonly Filter[],
+  peerFilters: readonly Filter[],
+): Affinity['attempts'] {
   const preferenceSets = [
-    [...preferred, ...nearPeers(view, homes, task)],
+    [...preferred, ...peerFilters],
     preferred,
     ...preferred.map((one) => [one]),
   ];
-  return {
-    attempts: [
-      ...preferenceSets
-        .filter((preference) => preference.length > 0)
-        .map((preference) => [...preference, ...required]),
-      required,
-    ],
-    explain: (nodes) => explainPins(view, pinned, paths, required, nodes),
-    take(nodeId) {
-      if (!backupPlanOf(task.spec)) for (const need of needs) homes.place(need, nodeId, task.id);
-      return {
-        ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
-        ...(sourceVolumes.mounts.length > 0 && { volumesFrom: sourceVolumes.mounts }),
-        ...expectationsOf(view, task, needs, nodeId),
-      };
-    },
-  };
+  const withPreferences = preferenceSets
+    .filter((preferences) => preferences.length > 0)
+    .map((preferences) => [...preferences, ...required]);
+  return [...withPreferences, required];
 }
 
 /** Explains why the task cannot run on the node with its data. */
@@ -198,7 +244,7 @@ function explainPins(
     return host && explainRefusal(required, host);
   };
   const [copy] = need?.copies ?? [];
-  // after a restore or a release of the volume, only the path is in the way
+  // A path on another node than the volume's is reported first. After a restore or a release of the volume, only that path blocks the task.
   const path = paths.find(({ nodeId }) => nodeId !== copy?.nodeId);
   if (path) return pathProblem(view, path, refusalOf(path));
   return need && copy && claimProblem(view, need, copy, refusalOf(copy));
@@ -259,9 +305,9 @@ function volumeNeeds(
     }
     const copies = lockOn(view, task, home) ?? homesFor(view, task, claim, home);
     if (isWait(copies)) return copies;
-    const own = copies.find(({ users }) => users.includes(claim.user));
-    const until = awaitedUntil(view.node(own?.nodeId ?? ''));
-    if (own && until > now) return { err: claimProblem(view, claim, own), until };
+    const usedCopy = copies.find(({ users }) => users.includes(claim.user));
+    const until = awaitedUntil(view.node(usedCopy?.nodeId ?? ''));
+    if (usedCopy && until > now) return { err: claimProblem(view, claim, usedCopy), until };
     needs.push({ ...claim, isPinned: claim.isPinned && !home.isShared, home, copies });
   }
   return needs;
@@ -301,14 +347,16 @@ function ownerFor(view: View, task: Task): Task | Wait | undefined {
   const name = ownerNameOf(task.spec);
   if (name === undefined) return undefined;
   const service = view.serviceByName(name);
-  // 0 means any slot. That applies if the owner's service has no replica with this task's number.
-  const slot = task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0) ? task.slot : 0;
+  // If the owner's service has no replica with this task's slot number, any of its replicas will do.
+  const hasSameSlot = task.slot > 0 && task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0);
+  const keepsRunning = ({ status, desired, displaced }: Task): boolean =>
+    status.state === 'running' && isWanted(desired) && !displaced;
+  const belongsToTask = (candidate: Task): boolean => {
+    if (task.nodeId !== '') return candidate.nodeId === task.nodeId;
+    return !hasSameSlot || candidate.slot === task.slot;
+  };
   const owner = [...view.tasksOfService(service?.id ?? '')].findLast(
-    (other) =>
-      other.status.state === 'running' &&
-      isWanted(other.desired) &&
-      !other.displaced &&
-      (task.nodeId === '' ? slot === 0 || other.slot === slot : other.nodeId === task.nodeId),
+    (candidate) => keepsRunning(candidate) && belongsToTask(candidate),
   );
   return owner ?? { err: `waiting for service ${name} to run` };
 }

@@ -7,7 +7,7 @@ import { hasAffinity } from './affinity.ts';
 import { filtersOf } from './filter.ts';
 import { loadedNodes, loadOf } from './load.ts';
 import type { Load, LoadedNode, NodeSet } from './node-set.ts';
-import { labelsOf, isFlapping, pickHosts, rankingFor } from './rank.ts';
+import { labelsOf, isFlapping, pickHosts, type Ranking, rankingFor } from './rank.ts';
 import { type Amounts, costOf, type RealUse, shareOf, unknownUse, usedOn } from './real-use.ts';
 
 /** Moves a task to the node that it would get if it were new. */
@@ -23,6 +23,9 @@ const gainMin = 0.2;
 /**
  * Finds tasks that the scheduler would place elsewhere today. A task moves only to a node that the scheduler ranks higher, so a
  * balanced cluster has no moves.
+ *
+ * It works on its own copy of the nodes' loads. For each running task, it removes the task's load from its node, picks the best node as the
+ * scheduler would, and adds the load to the better of the two nodes.
  */
 export class Balance {
   readonly #view: View;
@@ -39,8 +42,10 @@ export class Balance {
     this.#realUse = {
       task: (id) => realUse.task(id),
       node: (id) => {
-        const known = realUse.node(id);
-        return known && { ...known, used: known.used + (this.#utilizationChanges.get(id) ?? 0) };
+        const measured = realUse.node(id);
+        return (
+          measured && { ...measured, used: measured.used + (this.#utilizationChanges.get(id) ?? 0) }
+        );
       },
     };
   }
@@ -60,10 +65,16 @@ export class Balance {
     const { specVersion } = service;
     const { TaskTemplate: spec, EndpointSpec: endpoint, Labels: serviceLabels } = service.spec;
     // This stands for a replacement, which would get the service's present spec.
-    const next = { ...first, spec, specVersion, serviceLabels, ...(endpoint && { endpoint }) };
-    const filters = filtersOf(next, this.#view);
-    const ranking = rankingFor(this.#view, next, filters, this.#now, this.#realUse);
-    const { membersOn = () => 0 } = ranking;
+    const replacement = {
+      ...first,
+      spec,
+      specVersion,
+      serviceLabels,
+      ...(endpoint && { endpoint }),
+    };
+    const filters = filtersOf(replacement, this.#view);
+    const ranking = rankingFor(this.#view, replacement, filters, this.#now, this.#realUse);
+    // The spread reads the nodes' current loads, so it also sees the moves that are planned below.
     const spread = new Spread(service, this.#nodes);
     for (const task of tasks) {
       const from = this.#nodes.host(task.nodeId);
@@ -73,20 +84,33 @@ export class Balance {
       if (placement === 'use' && use === undefined) continue;
       const load = loadOf(task);
       // The task is taken off its node, so that this node competes on equal terms.
-      this.#change(from, load, use, -1);
+      this.#changeLoad(from, load, use, -1);
       const best = pickHosts(this.#nodes, ranking, spec.Placement?.Preferences).next().value;
-      // The first nonzero difference decides: the members of the same database on the node, the spread preferences, and then the load.
       const isBetter =
         best !== undefined &&
         !isFlapping(best) &&
-        (membersOn(best) - membersOn(from) ||
-          spread.overLabels(best, from) ||
-          (use === undefined
-            ? spread.overNodes(best, from)
-            : this.#costWith(use, best, spread, gainMin) - this.#costWith(use, from, spread))) < 0;
-      this.#change(isBetter ? best : from, load, use, 1);
+        this.#compareMove(from, best, use, ranking, spread) < 0;
+      this.#changeLoad(isBetter ? best : from, load, use, 1);
       yield isBetter ? { task, to: best.node.id } : undefined;
     }
+  }
+
+  /**
+   * Compares two nodes for one task. A negative result favours the move to `to`. The first difference decides: the members of the same
+   * replicated database on the node, the spread preferences, and then the load.
+   * @param use the task's measured usage, if its service is placed by usage
+   */
+  #compareMove(
+    from: LoadedNode,
+    to: LoadedNode,
+    use: Amounts | undefined,
+    { membersOn = () => 0 }: Ranking,
+    spread: Spread,
+  ): number {
+    const byPlacement = membersOn(to) - membersOn(from) || spread.overLabels(to, from);
+    if (byPlacement !== 0) return byPlacement;
+    if (use === undefined) return spread.overNodes(to, from);
+    return this.#costWith(use, to, spread, gainMin) - this.#costWith(use, from, spread);
   }
 
   /** Returns the task's measured usage, or undefined if the task or its node has no measurement. Such a task is not moved. */
@@ -94,21 +118,23 @@ export class Balance {
     return this.#realUse.node(nodeId) && this.#realUse.task(id);
   }
 
-  #costWith(use: Amounts, host: LoadedNode, spread: Spread, more = 0): number {
+  /** Returns the cost (`costOf`) of running a task with this usage on the host. `margin` is added to the host's utilization. */
+  #costWith(use: Amounts, host: LoadedNode, spread: Spread, margin = 0): number {
     const used = usedOn(host, this.#realUse) + shareOf(use, host.node);
-    return costOf(spread.tasksOn(host), used + more);
+    return costOf(spread.tasksOn(host), used + margin);
   }
 
   /** Adds a task to a host or removes it. Its real use, where known, replaces what the scheduler expects of a task. */
-  #change(host: LoadedNode, load: Load, use: Amounts | undefined, sign: 1 | -1): void {
+  #changeLoad(host: LoadedNode, load: Load, use: Amounts | undefined, sign: 1 | -1): void {
     const before = usedOn(host, this.#realUse);
     if (sign === 1) this.#nodes.add(host, load);
     else this.#nodes.remove(host, load);
     if (use === undefined) return;
-    const expected = usedOn(host, this.#realUse) - before;
+    // `usedOn` has just changed by an estimate for the task. The correction replaces that estimate with the measured usage.
+    const estimate = usedOn(host, this.#realUse) - before;
     const { id } = host.node;
-    const moved = sign * shareOf(use, host.node) - expected;
-    this.#utilizationChanges.set(id, (this.#utilizationChanges.get(id) ?? 0) + moved);
+    const correction = sign * shareOf(use, host.node) - estimate;
+    this.#utilizationChanges.set(id, (this.#utilizationChanges.get(id) ?? 0) + correction);
   }
 }
 

@@ -12,7 +12,12 @@ import type { LoadedNode } from './node-set.ts';
 import type { PassDraft } from './pass.ts';
 import { neededBy } from './start-order.ts';
 
-// Preemption: chooses tasks of lower priority to stop, so that waiting tasks fit.
+// Preemption: chooses tasks of lower priority to stop, so that waiting tasks fit. A "host" is a node with its load. On each host, the
+// choice is simulated on the host's capacity, which is restored afterwards:
+//
+// 1. Release the resources of the tasks that are leaving anyway.
+// 2. Release those of the least important tasks, until the waiting task fits.
+// 3. Spare each chosen task whose resources turn out not to be needed. The remaining ones are the "victims".
 
 /** The tasks that must leave a host to free capacity for one more. */
 interface Preemption {
@@ -46,8 +51,9 @@ export function findPreemptions(
   // A preemption cannot help a task that reserves neither resources nor ports.
   if (fixedFilters.length === filters.length) return [];
   for (const host of hosts) {
-    const below = host.usageBelow(priority);
-    if (below === undefined || !host.capacity.couldFit(needs, below)) continue;
+    const lowerPriorityUsage = host.usageBelow(priority);
+    if (lowerPriorityUsage === undefined || !host.capacity.couldFit(needs, lowerPriorityUsage))
+      continue;
     if (!fixedFilters.every((filter) => filter.accepts(host))) continue;
     const preemption = vacancies.withReservationsHeld(host, waiting, (occupants) => {
       // `vacancies` are resources reserved for replicas that cannot move (`reservation.ts`). An "occupant" is such a replica's task that
@@ -107,15 +113,18 @@ function preemptionOn(
   }
   const isEnough = fits();
   // Spare the tasks whose resources turn out not to be needed. The first ones chosen may have been too small to matter.
-  const victims = chosen.toReversed().filter((task) => {
+  const victims: Task[] = [];
+  for (const task of chosen.toReversed()) {
     take(task);
-    if (isEnough && fits()) return false;
+    const canBeSpared = isEnough && fits();
+    if (canBeSpared) continue;
     release(task);
-    return true;
-  });
-  // restore the capacity: this was only a calculation
+    victims.push(task);
+  }
+  // This was only a simulation, so the capacity is restored.
   [...leaving, ...victims].forEach(take);
   if (!isEnough) return undefined;
+  // These tasks make way for a preemption: the new victims, and those of an earlier pass that are still stopping.
   const freeing = [...victims, ...leaving.filter(({ displaced }) => displaced === true)];
   return {
     host,
@@ -127,8 +136,8 @@ function preemptionOn(
 
 /** Returns the part of a task's needs that these tasks do not free. */
 function needsNotFreedBy(needs: Needs, tasks: readonly Task[]): Needs {
-  const sum = (of: 'nanoCpus' | 'memoryBytes'): number =>
-    tasks.reduce((total, task) => total + loadOf(task).needs[of], 0);
+  const sum = (resource: 'nanoCpus' | 'memoryBytes'): number =>
+    tasks.reduce((total, task) => total + loadOf(task).needs[resource], 0);
   return {
     ...noNeeds,
     nanoCpus: Math.max(0, needs.nanoCpus - sum('nanoCpus')),

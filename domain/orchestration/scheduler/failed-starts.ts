@@ -43,6 +43,10 @@ export const attemptedAt = ({ runningAt, meta }: Task): number => runningAt ?? m
  * Remembers the nodes on which the jobs of a job template could not start, so that the template's next jobs avoid these nodes. The
  * scheduler's usual failure count is per service, and each job is a new service. So a broken node would always look best, being the
  * emptiest. Only failed starts count: a job's own exit code reveals nothing about its node.
+ *
+ * `observe` records starts and failures, and `avoidanceFor` applies them. Two facts are kept for each template:
+ * - A node's "period" is the time for which it is avoided. It gets longer with each failure, and ends early if a job starts there.
+ * - The "failing" nodes have failed since the last successful start anywhere. They reveal a cause that is not one node's fault.
  */
 export class FailedStarts {
   readonly #view: View;
@@ -58,7 +62,10 @@ export class FailedStarts {
   /** Records a task's start or failed start. Returns whether that has ended an avoidance. */
   observe(before: Task | undefined, task: Task): boolean {
     if (templateOf(task) === undefined) return false;
-    if (hasStarted(task)) return !(before && hasStarted(before)) && this.#recordStart(task);
+    if (hasStarted(task)) {
+      if (before && hasStarted(before)) return false;
+      return this.#recordStart(task);
+    }
     if (isStartFailure(task.status) && !(before && isStartFailure(before.status)))
       this.#recordFailure(task);
     return false;
@@ -77,17 +84,11 @@ export class FailedStarts {
     const { periods, failing } = failures;
     const accepts = (host: LoadedNode): boolean => filters.every((one) => one.accepts(host));
     const hasJob = (host: LoadedNode): boolean => this.#jobsOn(host, task).length > 0;
-    const hostsExcept = (ids: ReadonlySet<string>): readonly LoadedNode[] =>
-      [...this.#nodes.hosts()].filter(({ node }) => !ids.has(node.id));
     // Starts have failed, and no job of the template is on any other node.
-    const isStalled = failing.size > 0 && !hostsExcept(failing).some(hasJob);
+    const isStalled = failing.size > 0 && !this.#hostsExcept(failing).some(hasJob);
+    const failsEverywhere = isStalled && !this.#hostsExcept(failing).some(accepts);
+    if (failsEverywhere) return this.#avoidanceInTurns(task, failing, accepts);
 
-    // If starts fail on all nodes, no single node is at fault. The nodes take turns, so that a node that has recovered gets a job.
-    if (isStalled && !hostsExcept(failing).some(accepts)) {
-      const next = [...failing].flatMap((id) => this.#nodes.host(id) ?? []).find(accepts);
-      if (next === undefined || hasJob(next)) return undefined;
-      return { nodeIds: new Set([...failing].filter((id) => id !== next.node.id)) };
-    }
     // After failures on several nodes, the next job goes to a node that has not failed, to find out whether all nodes fail.
     const nodeIds = new Set(isStalled && failing.size > 1 ? failing : []);
     let until = Number.POSITIVE_INFINITY;
@@ -96,11 +97,29 @@ export class FailedStarts {
       if (now < endsAt || this.#awaitsTrial(task, id, endsAt)) nodeIds.add(id);
     }
     if (nodeIds.size === 0) return undefined;
-    if (!hostsExcept(nodeIds).some(hasJob)) return { nodeIds };
+    if (!this.#hostsExcept(nodeIds).some(hasJob)) return { nodeIds };
     // Another node has a job whose capacity will become free, so the task waits for it. Otherwise, a broken node would fail the whole
     // queue while the others are full.
     const filter = onNode(({ id }) => !nodeIds.has(id), 'jobs recently failed to start on');
     return { nodeIds, exclusion: { filter, until } };
+  }
+
+  /**
+   * Avoids all failing nodes except the one with the oldest failure. If starts fail on all nodes, no single node is at fault, so the nodes
+   * take turns until one has recovered. Nothing is avoided if the node whose turn it is has a job of the template already.
+   */
+  #avoidanceInTurns(
+    task: Task,
+    failing: ReadonlySet<string>,
+    accepts: (host: LoadedNode) => boolean,
+  ): Avoidance | undefined {
+    const hostInTurn = [...failing].flatMap((id) => this.#nodes.host(id) ?? []).find(accepts);
+    if (hostInTurn === undefined || this.#jobsOn(hostInTurn, task).length > 0) return undefined;
+    return { nodeIds: new Set([...failing].filter((id) => id !== hostInTurn.node.id)) };
+  }
+
+  #hostsExcept(nodeIds: ReadonlySet<string>): readonly LoadedNode[] {
+    return [...this.#nodes.hosts()].filter(({ node }) => !nodeIds.has(node.id));
   }
 
   /**
@@ -127,10 +146,12 @@ export class FailedStarts {
     const failures = this.#failuresOf(task) ?? { periods: new Map(), failing: new Set() };
     const { periods, failing }: Failures = failures;
     setNewest(this.#failures, this.#keyOf(task), failures, limits.nodeFailingServicesRetained);
-    const last = periods.get(nodeId);
-    const next = { since: at, endsAt: at + durationAfter(last) };
-    // Jobs that fail together count as one failure.
-    if (at >= (last?.endsAt ?? at)) setNewest(periods, nodeId, next, limits.meshNodesMax);
+    const previous = periods.get(nodeId);
+    const period = { since: at, endsAt: at + durationAfter(previous) };
+    // A failure during the node's period starts no new one, so that jobs that fail together count as one failure.
+    const isOutsidePeriod = at >= (previous?.endsAt ?? at);
+    if (isOutsidePeriod) setNewest(periods, nodeId, period, limits.meshNodesMax);
+    // Deleting and adding the node moves it to the end of the set.
     failing.delete(nodeId);
     if (failing.size < limits.meshNodesMax) failing.add(nodeId);
   }
@@ -140,16 +161,14 @@ export class FailedStarts {
     const failures = this.#failuresOf(task);
     if (failures === undefined) return false;
     const { periods, failing } = failures;
-    const { size } = periods;
-    const last = periods.get(task.nodeId);
-    // A job that was placed together with a failed one does not show that the node has recovered.
-    if (last && (task.meta.createdAt > last.since || attemptedAt(task) >= last.endsAt))
-      periods.delete(task.nodeId);
+    const periodCountBefore = periods.size;
+    const period = periods.get(task.nodeId);
+    if (period && provesRecovery(task, period)) periods.delete(task.nodeId);
     // This node had failed together with other nodes. They shared a cause, such as their registry, so all of them count as recovered.
     if (failing.size > 1 && failing.has(task.nodeId)) for (const id of failing) periods.delete(id);
     failing.clear();
     if (periods.size === 0) this.#failures.delete(this.#keyOf(task));
-    return periods.size < size;
+    return periods.size < periodCountBefore;
   }
 
   #failuresOf(task: Task): Failures | undefined {
@@ -171,6 +190,11 @@ export class FailedStarts {
   }
 }
 
+/** Reports whether a started job shows that its node has recovered. A job that was placed together with a failed one does not. */
+const provesRecovery = (task: Task, period: Period): boolean =>
+  task.meta.createdAt > period.since || attemptedAt(task) >= period.endsAt;
+
+/** Returns how long a node is avoided after a failure, given its previous period, ms. */
 function durationAfter(last: Period | undefined): number {
   if (last === undefined) return avoidedMs.first;
   return Math.min(Math.max(2 * (last.endsAt - last.since), avoidedMs.second), avoidedMs.max);

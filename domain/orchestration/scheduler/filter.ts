@@ -18,6 +18,9 @@ import type { LoadedNode } from './node-set.ts';
 import { recordErrorOf } from '../../model/record-error.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
 
+// The conditions that a node must meet for a task. `filtersOf` lists them. Each function that it calls returns an empty list if its
+// condition does not concern the task, so that most tasks are checked against few filters.
+
 /** A condition that a node must meet for a task. */
 export interface Filter {
   /** Set if the condition depends on what the host's tasks use, so that a preemption can satisfy it. */
@@ -27,7 +30,7 @@ export interface Filter {
   readonly explain: (count: number, first: LoadedNode) => string;
 }
 
-const nodes = (count: number): string => (count === 1 ? '1 node' : `${count} nodes`);
+const nodeCount = (count: number): string => (count === 1 ? '1 node' : `${count} nodes`);
 
 /** Returns the filters that apply to the task, in Swarm's order (swarm-compat §4.5). */
 export function filtersOf(
@@ -55,12 +58,12 @@ export function filtersOf(
 const readable: Filter = {
   accepts: (host) => host.recordError === undefined,
   explain: (count, { node, recordError }) =>
-    `unreadable record of ${nodes(count)} (${node.id}: ${recordError})`,
+    `unreadable record of ${nodeCount(count)} (${node.id}: ${recordError})`,
 };
 
 const readyFilter: Filter = {
   accepts: (host) => host.isReady,
-  explain: (count) => `${nodes(count)} not available for new tasks`,
+  explain: (count) => `${nodeCount(count)} not available for new tasks`,
 };
 
 function resources(task: Task): readonly Filter[] {
@@ -70,25 +73,28 @@ function resources(task: Task): readonly Filter[] {
     {
       dependsOnCapacity: true,
       accepts: ({ capacity }) => capacity.fits(needs),
-      explain: (count) => `insufficient resources on ${nodes(count)}`,
+      explain: (count) => `insufficient resources on ${nodeCount(count)}`,
     },
   ];
 }
 
+/** Returns a filter that refuses nodes which lack one of the task's volume drivers, or its log driver. */
 function plugins(spec: TaskSpec): readonly Filter[] {
   if (runsPlugin(spec)) return [];
-  const volumes = (spec.ContainerSpec.Mounts ?? []).flatMap((mount) => {
+  const volumeDrivers = (spec.ContainerSpec.Mounts ?? []).flatMap((mount) => {
     const name = mount.Type === 'volume' ? mount.VolumeOptions?.DriverConfig?.Name : undefined;
-    return name === undefined || name === '' || name === 'local' ? [] : [name];
+    const isBuiltIn = name === undefined || name === '' || name === 'local';
+    return isBuiltIn ? [] : [name];
   });
-  const log = spec.LogDriver?.Name ?? '';
-  const needsLog = log !== '' && log !== 'none';
-  if (volumes.length === 0 && !needsLog) return [];
-  const hasAll = (node: Node): boolean =>
-    volumes.every((name) => hasPlugin(node, 'Volume', name)) &&
-    // Nodes that list no log drivers at all accept any.
-    (!needsLog || !listsPluginsOfType(node, 'Log') || hasPlugin(node, 'Log', log));
-  return [onNode(hasAll, 'missing plugin on')];
+  const logDriver = spec.LogDriver?.Name ?? '';
+  const needsLogDriver = logDriver !== '' && logDriver !== 'none';
+  if (volumeDrivers.length === 0 && !needsLogDriver) return [];
+  const hasVolumeDrivers = (node: Node): boolean =>
+    volumeDrivers.every((name) => hasPlugin(node, 'Volume', name));
+  // Nodes that list no log drivers at all accept any.
+  const hasLogDriver = (node: Node): boolean =>
+    !needsLogDriver || !listsPluginsOfType(node, 'Log') || hasPlugin(node, 'Log', logDriver);
+  return [onNode((node) => hasVolumeDrivers(node) && hasLogDriver(node), 'missing plugin on')];
 }
 
 const pluginsOf = (node: Node) => node.description?.engine.plugins ?? [];
@@ -106,7 +112,7 @@ function volumes(task: Task, chosen: Volumes): readonly Filter[] {
     {
       accepts: ({ node }) => chosen.choose(task, node) !== undefined,
       explain: (count, { node }) =>
-        `cannot fulfill requested CSI volume mounts on ${nodes(count)}: ${chosen.refusal(task, node)}`,
+        `cannot fulfill requested CSI volume mounts on ${nodeCount(count)}: ${chosen.refusal(task, node)}`,
     },
   ];
 }
@@ -142,7 +148,7 @@ function networks({ spec, addresses = [], serviceId }: Task, view: View): readon
 /** Builds a filter from a test of the node alone. `refusal` is the start of its explanation, which ends with the number of nodes. */
 export const onNode = (accepts: (node: Node) => boolean, refusal: string): Filter => ({
   accepts: ({ node }) => accepts(node),
-  explain: (count) => `${refusal} ${nodes(count)}`,
+  explain: (count) => `${refusal} ${nodeCount(count)}`,
 });
 
 /** Returns a filter that refuses all nodes if the swarm is a drill, a test restore from backups, and the task could reach real data. */
@@ -207,11 +213,13 @@ function boundAddresses({ spec, endpoint }: Task, view: View): readonly Filter[]
 }
 
 /** Returns a hint for a refusal if the slot's own old task is in the way, or ''. Only a start-first update leaves that task running. */
-function orderAdvice(task: Task, view: View, isInWay = (_old: Task): boolean => true): string {
-  for (const old of task.byUpdate ? view.tasksOfService(task.serviceId) : []) {
+function startFirstHint(task: Task, view: View, isInWay = (_old: Task): boolean => true): string {
+  if (!task.byUpdate) return '';
+  for (const old of view.tasksOfService(task.serviceId)) {
     // All tasks of a global service have slot 0, so the node identifies their replica.
-    const isOld = old.slot === task.slot && (task.slot > 0 || old.nodeId === task.nodeId);
-    if (isOld && old.status.state === 'running' && old.desired === 'running' && isInWay(old))
+    const isSameReplica = old.slot === task.slot && (task.slot > 0 || old.nodeId === task.nodeId);
+    const keepsRunning = old.status.state === 'running' && old.desired === 'running';
+    if (isSameReplica && keepsRunning && isInWay(old))
       return ': with start-first, the old task keeps its place until the new one runs; use the order stop-first';
   }
   return '';
@@ -227,7 +235,7 @@ function freePorts(task: Task, view: View): readonly Filter[] {
       dependsOnCapacity: true,
       accepts: ({ capacity }) => capacity.hasPorts(needs),
       explain: (count) =>
-        `host-mode port already in use on ${nodes(count)}${orderAdvice(task, view, hasPort)}`,
+        `host-mode port already in use on ${nodeCount(count)}${startFirstHint(task, view, hasPort)}`,
     },
   ];
 }
@@ -238,7 +246,7 @@ function maxReplicas(task: Task, view: View): readonly Filter[] {
   return [
     {
       accepts: ({ activeOf }) => (activeOf.get(task.serviceId) ?? 0) < max,
-      explain: () => `max replicas per node limit exceed${orderAdvice(task, view)}`,
+      explain: () => `max replicas per node limit exceed${startFirstHint(task, view)}`,
     },
   ];
 }

@@ -18,20 +18,7 @@ export interface JobState {
 export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): JobState {
   const end = jobEndOf(job);
   if (end && end.outcome !== 'succeeded') return { state: 'failed', error: end.cause };
-  const complete = new Set<number | string>();
-  const decisiveTasks = new Map<number | string, Task>();
-  for (const task of view.tasksOfService(job.id)) {
-    if (task.run !== jobRunOf(job) || task.desired === 'remove') continue;
-    const slot = isGlobal(job) ? task.nodeId : task.slot;
-    const before = decisiveTasks.get(slot);
-    if (task.status.state === 'complete') complete.add(slot);
-    // A slot's newest task represents it. Without `MaxAttempts`, its first failed task does, although that is restarted at once.
-    else if (before === undefined || attemptsOf(task) > 0 || !hasFailed(before))
-      decisiveTasks.set(slot, task);
-  }
-  const incompleteTasks = [...decisiveTasks]
-    .filter(([slot]) => !complete.has(slot))
-    .map(([, task]) => task);
+  const { completedCount, incompleteTasks } = progressOf(view, job);
   const failed = incompleteTasks.find(hasFailed);
   if (failed !== undefined) return { state: 'failed', error: errorOf(failed) };
   const isInProgress = incompleteTasks.some(({ desired }) => isWanted(desired));
@@ -39,11 +26,41 @@ export function jobStateOf(view: Pick<View, 'tasksOfService'>, job: Service): Jo
   const total = job.spec.Mode.ReplicatedJob?.TotalCompletions;
   // A global job has no total. It is complete when no task is in progress, and at least one has completed.
   if (total === undefined && isInProgress) return { state: 'working' };
-  if (complete.size >= (total ?? 1)) return { state: 'complete' };
+  if (completedCount >= (total ?? 1)) return { state: 'complete' };
   return isLost
     ? { state: 'failed', error: 'a task has lost its node, and is not restarted' }
     : { state: 'working' };
 }
+
+interface JobProgress {
+  /** The number of slots in which a task has completed. A global job has one slot for each node. */
+  readonly completedCount: number;
+  /** For each other slot, the task that decides the slot's state. */
+  readonly incompleteTasks: readonly Task[];
+}
+
+/** Sorts the slots of the job's present run into complete and incomplete ones. */
+function progressOf(view: Pick<View, 'tasksOfService'>, job: Service): JobProgress {
+  const completedSlots = new Set<number | string>();
+  const decisiveTasks = new Map<number | string, Task>();
+  for (const task of view.tasksOfService(job.id)) {
+    if (task.run !== jobRunOf(job) || task.desired === 'remove') continue;
+    const slot = isGlobal(job) ? task.nodeId : task.slot;
+    if (task.status.state === 'complete') completedSlots.add(slot);
+    else if (decidesInsteadOf(task, decisiveTasks.get(slot))) decisiveTasks.set(slot, task);
+  }
+  const incompleteTasks = [...decisiveTasks]
+    .filter(([slot]) => !completedSlots.has(slot))
+    .map(([, task]) => task);
+  return { completedCount: completedSlots.size, incompleteTasks };
+}
+
+/**
+ * Reports whether a task decides its slot's state instead of an earlier task. Normally the newest task decides. Without `MaxAttempts`,
+ * the first failed task decides, although it is restarted at once.
+ */
+const decidesInsteadOf = (task: Task, earlier: Task | undefined): boolean =>
+  earlier === undefined || attemptsOf(task) > 0 || !hasFailed(earlier);
 
 /** Reports whether the job has completed once: in this run, in an earlier one, or before a rollback brought it back. */
 export function hasCompleted(view: Pick<View, 'tasksOfService'>, job: Service): boolean {
@@ -59,14 +76,11 @@ const attemptsOf = ({ spec }: Task): number => spec.RestartPolicy?.MaxAttempts ?
 
 function hasFailed(task: Task): boolean {
   const { spec, restarts = 0 } = task;
-  // the task before has failed, and may be deleted already
+  // A restart shows that an earlier task has failed, even if that task has been deleted already.
   if (attemptsOf(task) === 0 && restarts > 0) return true;
-  return (
-    isFailure(task.status.state) &&
-    (spec.RestartPolicy?.Condition === 'none' ||
-      hasFailedForGood(task) ||
-      restarts >= attemptsOf(task))
-  );
+  if (!isFailure(task.status.state)) return false;
+  if (spec.RestartPolicy?.Condition === 'none' || hasFailedForGood(task)) return true;
+  return restarts >= attemptsOf(task);
 }
 
 const errorOf = (task: Task): string =>

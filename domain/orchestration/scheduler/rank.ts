@@ -16,7 +16,11 @@ import { groupKey } from './waiting.ts';
 // - `pickSparing` first tries the hosts where the task takes no resources that are reserved for another replica.
 // - `pickHosts` prefers the hosts with the fewest members of the task's replicated database.
 // - `pickSteadyFirst` leaves flapping and avoided hosts for last.
-// - `pickAmong` applies the strategy: `packed`, or spread labels (`branch`) and then `ranked` or `leastUsed`.
+// - `pickAmong` applies the strategy. Packing uses `pickFullest`. Otherwise, `branch` groups the hosts by the spread labels, and
+//   `pickByFewestTasks` or `pickLeastUsed` chooses within a group.
+//
+// Every layer is a generator that yields one host for each task. The caller places the task before it takes the next host, so the
+// generator always sees the current loads.
 
 /** A node with this many recent failures is ranked last (swarm-compat §4.5). */
 const failuresMax = 5;
@@ -113,6 +117,7 @@ export function* pickHosts(
   // If a member keeps failing on the only node without members, sharing a node with another member is the better choice.
   const crowdOn = (host: LoadedNode): number =>
     host.recentFailures(failureKey, now) < failuresMax ? membersOn(host) : Number.MAX_VALUE;
+  // Each round uses the hosts with the fewest members. A host that gets a task has one more member, and so leaves the round.
   for (;;) {
     const least = Math.min(...[...set.hosts()].filter(ranking.accepts).map(crowdOn));
     if (!Number.isFinite(least)) return;
@@ -129,17 +134,17 @@ function* pickSteadyFirst(
 ): Picker {
   const isLastResort = (host: LoadedNode): boolean =>
     isFlapping(host) || ranking.avoided?.has(host.node.id) === true;
-  for (const isLast of [false, true]) {
+  for (const wantsLastResort of [false, true]) {
     const accepts = (host: LoadedNode): boolean =>
-      isLastResort(host) === isLast && ranking.accepts(host);
+      isLastResort(host) === wantsLastResort && ranking.accepts(host);
     yield* pickAmong(set, { ...ranking, accepts }, preferences);
   }
 }
 
 function pickAmong(set: NodeSet, ranking: Ranking, preferences: Placement['Preferences']): Picker {
-  if (ranking.packs) return packed(set.byLoad(), ranking);
+  if (ranking.packs) return pickFullest(set.byLoad(), ranking);
   const labels = labelsOf(preferences);
-  if (labels.length === 0) return inOrder(set.byLoad(), ranking);
+  if (labels.length === 0) return pickWithinGroup(set.byLoad(), ranking);
   return branch([...set.byLoad()], labels, ranking).picker;
 }
 
@@ -149,32 +154,40 @@ type Label = (node: Node) => string;
 export const labelsOf = (preferences: Placement['Preferences']): readonly Label[] =>
   (preferences ?? []).flatMap(({ Spread }) => labelReader(Spread?.SpreadDescriptor ?? '') ?? []);
 
-/** A host with its sort keys: its penalty (`penaltyOf`) as `failures`, and its number of the service's tasks. */
+/** A host with its sort keys: its penalty (`penaltyOf`), and its number of the service's tasks. */
 interface Candidate {
   readonly host: LoadedNode;
-  readonly failures: number;
+  readonly penalty: number;
   tasks: number;
 }
 
-const inOrder = (hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> =>
-  ranking.usedOn === undefined ? ranked(hosts, ranking) : leastUsed(hosts, ranking, ranking.usedOn);
+const pickWithinGroup = (
+  hosts: Iterable<LoadedNode>,
+  ranking: Ranking,
+): Generator<LoadedNode, void> =>
+  ranking.usedOn === undefined
+    ? pickByFewestTasks(hosts, ranking)
+    : pickLeastUsed(hosts, ranking, ranking.usedOn);
 
 /**
  * Ranks hosts by recent failures, then by tasks of the service, then by all tasks. `hosts` are ordered by load, so hosts without
  * a task of the service are used in their order, and a service with one task examines few of a thousand nodes.
  */
-function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
+function* pickByFewestTasks(
+  hosts: Iterable<LoadedNode>,
+  ranking: Ranking,
+): Generator<LoadedNode, void> {
   const candidatesByHost = new Map<LoadedNode, Candidate>();
   for (const host of hosts) {
-    // A host that was used comes again, with its new load.
+    // `hosts` yields a host a second time after it has got a task. Such a host is a candidate already.
     if (candidatesByHost.has(host) || !ranking.accepts(host)) continue;
     const candidate = {
       host,
-      failures: penaltyOf(host, ranking),
+      penalty: penaltyOf(host, ranking),
       tasks: serviceTasksOn(host, ranking),
     };
     candidatesByHost.set(host, candidate);
-    if (candidate.failures > 0 || candidate.tasks > 0) continue;
+    if (candidate.penalty > 0 || candidate.tasks > 0) continue;
     candidate.tasks += 1;
     yield host;
   }
@@ -189,7 +202,7 @@ function* ranked(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<Loade
 }
 
 /** Ranks hosts by recent failures, then by the cost of one more task. */
-function* leastUsed(
+function* pickLeastUsed(
   hosts: Iterable<LoadedNode>,
   ranking: Ranking,
   usedOn: (host: LoadedNode) => number,
@@ -197,13 +210,13 @@ function* leastUsed(
   const costOn = (host: LoadedNode): number => costOf(serviceTasksOn(host, ranking), usedOn(host));
   const candidates = [...hosts].filter(ranking.accepts).map((host) => ({
     host,
-    failures: penaltyOf(host, ranking),
+    penalty: penaltyOf(host, ranking),
     tasks: serviceTasksOn(host, ranking),
     cost: costOn(host),
   }));
   const heap = new Heap(
     candidates,
-    (a, b) => a.failures - b.failures || a.cost - b.cost || compareCandidates(a, b),
+    (a, b) => a.penalty - b.penalty || a.cost - b.cost || compareCandidates(a, b),
   );
   for (let best = heap.top; best !== undefined; best = heap.top)
     if (ranking.accepts(best.host)) {
@@ -215,7 +228,7 @@ function* leastUsed(
 }
 
 /** Ranks hosts by recent failures, then by their number of tasks, the fullest first. Filters check the capacity. */
-function* packed(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
+function* pickFullest(hosts: Iterable<LoadedNode>, ranking: Ranking): Generator<LoadedNode, void> {
   const compare = (a: LoadedNode, b: LoadedNode): number =>
     penaltyOf(a, ranking) - penaltyOf(b, ranking) || b.active - a.active || a.order - b.order;
   const heap = new Heap([...hosts], compare);
@@ -234,12 +247,14 @@ const serviceTasksOn = (host: LoadedNode, { serviceId }: Ranking): number =>
  */
 function penaltyOf(host: LoadedNode, { failureKey, now, prepared }: Ranking): number {
   const recent = host.recentFailures(failureKey, now);
-  const lacksImage = prepared?.has(host.node.id) === false;
-  return (lacksImage ? 2 : 0) + (recent < failuresMax ? 0 : recent) + (host.node.lowDisk ? 1 : 0);
+  const failurePenalty = recent < failuresMax ? 0 : recent;
+  const missingImagePenalty = prepared?.has(host.node.id) === false ? 2 : 0;
+  const lowDiskPenalty = host.node.lowDisk ? 1 : 0;
+  return failurePenalty + missingImagePenalty + lowDiskPenalty;
 }
 
 const compareCandidates = (a: Candidate, b: Candidate): number =>
-  a.failures - b.failures ||
+  a.penalty - b.penalty ||
   a.tasks - b.tasks ||
   a.host.active - b.host.active ||
   a.host.order - b.host.order;
@@ -259,13 +274,13 @@ function branch(
   ranking: Ranking,
   order = 0,
 ): Branch {
-  const [label, ...rest] = labels;
+  const [label, ...innerLabels] = labels;
   const load = hosts.reduce((sum, host) => sum + serviceTasksOn(host, ranking), 0);
-  if (label === undefined) return { load, order, picker: inOrder(hosts, ranking) };
+  if (label === undefined) return { load, order, picker: pickWithinGroup(hosts, ranking) };
   // nodes without the label form one group
   const byValue = Map.groupBy(hosts, ({ node }) => label(node));
   const groups = [...byValue].sort(([a], [b]) => compareText(a, b));
-  const children = groups.map(([, group], i) => branch(group, rest, ranking, i));
+  const children = groups.map(([, group], i) => branch(group, innerLabels, ranking, i));
   const heap = new Heap(children, (a, b) => a.load - b.load || a.order - b.order);
   return { load, order, picker: spreadOver(heap) };
 }

@@ -6,16 +6,16 @@ import { LoadedNode } from './node-set.ts';
 
 export type Amounts = Pick<Needs, 'nanoCpus' | 'memoryBytes'>;
 
-/** The real load of a node, smoothed. */
-export type NodeUse = Readonly<
-  Record<
-    /** The share of its processors or memory in use, whichever is larger. */
-    | 'used'
-    /** What `expectedOn` returned during the reports. The difference to its present value is the load that they do not show yet. */
-    | 'expected',
-    number
-  >
->;
+// Estimates the nodes' utilization for services that are placed by measured usage (`natswarm.placement=use`). A utilization is a share of
+// the node's processors or memory, whichever is larger. Reports lag behind, so tasks that a node has got since are added as an estimate.
+
+/** The measured load of a node, smoothed over its recent reports. */
+export type NodeUse = {
+  /** The measured utilization. */
+  readonly used: number;
+  /** What `expectedOn` returned during the reports. The difference to its present value is the load that they do not show yet. */
+  readonly expected: number;
+};
 
 /** What nodes report about their real load. */
 export interface RealUse {

@@ -27,6 +27,7 @@ import { pickSparing, preparedNodes, rankingFor } from './rank.ts';
 import { type RealUse, unknownUse } from './real-use.ts';
 import { awaitedBy } from './start-order.ts';
 import { Keepers } from './vacancies.ts';
+import { VacatedCapacity } from './vacated.ts';
 import { groupKey, type WaitingGroup, waitingIds, WaitingTasks } from './waiting.ts';
 import { switchesEncryption } from '../network/encryption.ts';
 
@@ -58,11 +59,14 @@ interface Proposal {
  * O(waiting tasks). A "group" is the waiting tasks of one version of a service, and a "host" is a node with its load.
  * A pass's assignments are tentative "proposals". They are undone at the next transaction or pass, and count again once they are committed.
  *
- * Capacity is held back from waiting tasks in three ways:
- * - `#vacated`: when a service's task ends, its capacity is kept from lower priorities until its replacement waits for a node.
- * - `#keepers`: tasks whose replica cannot move, and so keeps a reservation on its node (`reservation.ts`). From these tasks, each pass
- * derives `draft.vacancies`, the reservations that apply now.
- * - `#reservedCapacity`: what the last pass has subtracted from hosts, for `#vacated` and for preemptions. The next pass releases it first.
+ * The leader calls `observe` for each committed transaction, and `pass` to get the next changes. A pass visits the groups by descending
+ * priority. For each group, it filters the hosts (`filter.ts`), ranks them (`rank.ts`), and preempts other tasks if no host has capacity
+ * (`displace.ts`). A group that does not fit is "stuck", and is skipped until capacity may have become free.
+ *
+ * Free capacity is kept from waiting tasks in three cases:
+ * - A task has ended, and its replacement does not wait for a node yet (`vacated.ts`).
+ * - A replica that cannot move to another node is being replaced, and has a reservation on its node (`vacancies.ts`).
+ * - A task waits for the tasks that it has preempted to stop.
  */
 export class Scheduler {
   readonly #nodes = new NodeSet();
@@ -71,10 +75,9 @@ export class Scheduler {
   readonly #keepers = new Keepers();
   readonly #failedStarts: FailedStarts;
   #proposals: Proposal[] = [];
-  /** Capacity that the last pass has held back: for tasks that wait for a preemption, and for the entries of `#vacated`. */
-  readonly #reservedCapacity: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
-  /** Capacity of tasks that have ended, kept for their replacements. The key is the ended task's ID, and later its replacement's ID. */
-  readonly #vacated = new Map<string, { readonly host: LoadedNode; readonly load: Load }>();
+  /** What the last pass has subtracted from the hosts' capacity, for preemptions and for `#vacated`. The next pass releases it first. */
+  readonly #withheld: { readonly host: LoadedNode; readonly needs: Needs }[] = [];
+  readonly #vacated = new VacatedCapacity();
   /** A counter that grows whenever a waiting task might fit that did not fit before. Stuck groups are retried only then. */
   #capacityVersion = 0;
   readonly #failures: Failure[] = [];
@@ -89,14 +92,14 @@ export class Scheduler {
     this.#realUse = realUse;
     this.#index = view.index;
     this.#failedStarts = new FailedStarts(view, this.#nodes);
-    for (const node of view.list('node')) this.#put(node);
+    for (const node of view.list('node')) this.#putNode(node);
     // The starts of job tasks, which have a `run`, are replayed in their order, to rebuild which nodes jobs avoid.
-    const ofJobs: Task[] = [];
+    const jobTasks: Task[] = [];
     for (const task of view.list('task')) {
       this.#observeTask(task.id, undefined, task);
-      if (task.run !== undefined) ofJobs.push(task);
+      if (task.run !== undefined) jobTasks.push(task);
     }
-    for (const task of ofJobs.sort((a, b) => attemptedAt(a) - attemptedAt(b)))
+    for (const task of jobTasks.sort((a, b) => attemptedAt(a) - attemptedAt(b)))
       this.#observeAttempt(undefined, task);
   }
 
@@ -106,19 +109,24 @@ export class Scheduler {
     // A transaction with deletions only does not show its index. NaN equals no index, so the next pass checks each waiting task.
     this.#index =
       applied.find(({ after }) => after !== undefined)?.after?.meta.version ?? Number.NaN;
-    // a transaction may contain the end of a task before its replacement
+    // New tasks are handled first, because a transaction may list the change of a task before the creation of its replacement.
     for (const { kind, before, after } of applied)
-      if (kind === 'task' && before === undefined && after !== undefined) this.#inherit(after);
-    for (const change of applied)
-      if (change.kind === 'task') {
-        this.#observeTask(change.id, change.before, change.after);
-        if (change.after?.run !== undefined) this.#observeAttempt(change.before, change.after);
-      } else if (change.kind === 'volume' || switchesEncryption(change)) this.#capacityVersion += 1;
-      else if (change.kind === 'node') {
-        this.#capacityVersion += 1;
-        if (change.after === undefined) this.#nodes.delete(change.id);
-        else this.#put(change.after);
-      }
+      if (kind === 'task' && before === undefined && after !== undefined)
+        this.#vacated.passToReplacement(after);
+    for (const change of applied) this.#observeChange(change);
+  }
+
+  #observeChange(change: Applied): void {
+    if (change.kind === 'task') {
+      this.#observeTask(change.id, change.before, change.after);
+      if (change.after?.run !== undefined) this.#observeAttempt(change.before, change.after);
+    } else if (change.kind === 'volume' || switchesEncryption(change)) {
+      this.#capacityVersion += 1;
+    } else if (change.kind === 'node') {
+      this.#capacityVersion += 1;
+      if (change.after === undefined) this.#nodes.delete(change.id);
+      else this.#putNode(change.after);
+    }
   }
 
   /** Plans all waiting tasks of `view`, with at most `changesMax` changes. */
@@ -127,24 +135,12 @@ export class Scheduler {
     ctx: Pick<Context, 'now'>,
     changesMax: number = limits.transactionChangesMax,
   ): SchedulerPass {
-    if (this.#undoProposals() || this.#isKeeping) this.#capacityVersion += 1;
-    this.#release();
+    const hadProposals = this.#undoProposals();
+    if (hadProposals || this.#isKeeping) this.#capacityVersion += 1;
+    this.#releaseWithheld();
     this.#isAwaiting = false;
     const draft = newPass(view, ctx.now, changesMax, this.#keepers);
-    // The capacity of ended tasks is withheld from groups of lower priority. Groups come by descending priority, so each part is reserved
-    // just before the first such group. Replicas whose reservation `vacancies` keeps anyway are left out.
-    const vacatedToReserve = [...this.#vacated]
-      .flatMap(([id, vacated]) => (draft.vacancies.has(id, vacated.host) ? [] : vacated))
-      .sort((a, b) => a.load.priority - b.load.priority);
-    let highest = vacatedToReserve.pop();
-    for (const group of this.#waiting.groups()) {
-      if (remainingChangesIn(draft) <= 0) break;
-      while (highest !== undefined && highest.load.priority > group.priority) {
-        this.#reserve(highest.host, highest.load.needs);
-        highest = vacatedToReserve.pop();
-      }
-      this.#scheduleGroup(group, draft);
-    }
+    this.#scheduleGroups(draft);
     const { homes, changes, vacancies } = draft;
     this.#isKeeping = vacancies.hasRefused;
     const wakeAt = this.#isKeeping ? Math.min(draft.wakeAt, vacancies.endsAt) : draft.wakeAt;
@@ -173,6 +169,23 @@ export class Scheduler {
   }
 
   /**
+   * Schedules the groups by descending priority. The capacity of an ended task is withheld just before the first group whose priority is
+   * lower than that task's.
+   */
+  #scheduleGroups(draft: PassDraft): void {
+    const toWithhold = this.#vacated.toWithhold(draft.vacancies);
+    let highest = toWithhold.pop();
+    for (const group of this.#waiting.groups()) {
+      if (remainingChangesIn(draft) <= 0) break;
+      while (highest !== undefined && highest.load.priority > group.priority) {
+        this.#withhold(highest.host, highest.load.needs);
+        highest = toWithhold.pop();
+      }
+      this.#scheduleGroup(group, draft);
+    }
+  }
+
+  /**
    * Tries to schedule one group of waiting tasks. An exception is recorded for this group, and does not affect the other groups.
    * - Tasks that must start after other services wait.
    * - Tasks with volumes, owners or reservations are placed one by one (`#assignEach`).
@@ -180,7 +193,7 @@ export class Scheduler {
    * - Tasks of global services, which already have a node, are only checked against that node (`#confirm`).
    */
   #scheduleGroup(group: WaitingGroup, draft: PassDraft): void {
-    const before = group.stuck?.err;
+    const previousError = group.stuck?.err;
     try {
       const ids = waitingIds(draft.view, group, draft.view.index === this.#index);
       if (group.ids.length === 0) this.#waiting.drop(group);
@@ -197,7 +210,7 @@ export class Scheduler {
       else this.#confirm(group, first, ids, draft);
     } catch (error) {
       const err = `the scheduler cannot read this task: ${errorText(error)}`;
-      if (before !== err) this.#fail('service', group.serviceId, errorText(error));
+      if (previousError !== err) this.#recordFailure('service', group.serviceId, errorText(error));
       group.stuck = { err, capacityVersion: this.#capacityVersion };
       for (const id of group.ids) explainWait(id, err, draft);
     }
@@ -208,9 +221,10 @@ export class Scheduler {
     return !this.#keepers.isEmpty && ids.some((id) => view.task(id)?.oldReservation);
   }
 
-  #put(node: Node): void {
+  #putNode(node: Node): void {
     const recordError = this.#nodes.put(node);
-    if (recordError !== undefined) this.#fail('node', node.id, `unreadable record: ${recordError}`);
+    if (recordError !== undefined)
+      this.#recordFailure('node', node.id, `unreadable record: ${recordError}`);
   }
 
   /** Applies a change of a task to the scheduler's index. A task that cannot be read is recorded as a failure, and ignored. */
@@ -219,7 +233,7 @@ export class Scheduler {
       this.#keepers.observe(before, after);
       this.#updateLoad(before, after);
     } catch (error) {
-      this.#fail('task', id, errorText(error));
+      this.#recordFailure('task', id, errorText(error));
     }
   }
 
@@ -228,11 +242,11 @@ export class Scheduler {
     try {
       if (this.#failedStarts.observe(before, after)) this.#capacityVersion += 1;
     } catch (error) {
-      this.#fail('task', after.id, errorText(error));
+      this.#recordFailure('task', after.id, errorText(error));
     }
   }
 
-  #fail(kind: Failure['kind'], id: string, reason: string): void {
+  #recordFailure(kind: Failure['kind'], id: string, reason: string): void {
     if (this.#failures.length < limits.schedulingFailuresRetained)
       this.#failures.push({ kind, id, reason });
   }
@@ -248,40 +262,43 @@ export class Scheduler {
     return proposals.length > 0;
   }
 
-  /** Frees reserved capacity; each pass reserves again what is needed. */
-  #release(): void {
-    if (this.#reservedCapacity.length > 0) this.#capacityVersion += 1;
-    for (const { host, needs } of this.#reservedCapacity.splice(0)) host.capacity.release(needs);
+  /** Frees the capacity that the last pass has withheld. Each pass withholds again what is needed. */
+  #releaseWithheld(): void {
+    if (this.#withheld.length > 0) this.#capacityVersion += 1;
+    for (const { host, needs } of this.#withheld.splice(0)) host.capacity.release(needs);
   }
 
-  /** Places a group of interchangeable tasks. If some do not fit, it marks the group as stuck and tries a preemption. */
+  /** Places a group of interchangeable tasks, and records in each remaining task why it waits. */
   #assign(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): void {
-    let placedCount = 0;
-    // A group that was stuck is tried again only if capacity may have become free, or the reason has expired.
-    if (
+    // A stuck group is tried again only if capacity may have become free, or if its reason has expired.
+    const isWorthTrying =
       group.stuck?.capacityVersion !== this.#capacityVersion ||
-      draft.now >= (group.stuck.until ?? Infinity)
-    ) {
-      delete group.stuck;
-      const taskFilters = filtersIn(draft, first);
-      const { nodeIds, exclusion } =
-        this.#failedStarts.avoidanceFor(first, taskFilters, draft.now) ?? {};
-      const filters = exclusion ? [...taskFilters, exclusion.filter] : taskFilters;
-      const tried = ids.slice(0, remainingChangesIn(draft));
-      placedCount = this.#place(group, first, tried, filters, draft, nodeIds);
-      if (placedCount < tried.length) {
-        const err = explainNone(filters, this.#nodes.hosts());
-        group.stuck = { err, capacityVersion: this.#capacityVersion, until: exclusion?.until };
-        this.#displace(first, tried.length - placedCount, filters, this.#nodes.hosts(), draft);
-      }
-    }
+      draft.now >= (group.stuck.until ?? Infinity);
+    const placedCount = isWorthTrying ? this.#tryToPlace(group, first, ids, draft) : 0;
     if (group.stuck === undefined) return;
     if (group.stuck.until !== undefined) {
-      // the start of another job may end the avoidance earlier
+      // The tasks avoid nodes on which jobs have failed to start. A successful start may end that before `until`.
       this.#isAwaiting = true;
       draft.wakeAt = Math.min(draft.wakeAt, group.stuck.until);
     }
     for (const id of ids.slice(placedCount)) explainWait(id, group.stuck.err, draft);
+  }
+
+  /** Places as many tasks as fit, and returns their number. If some do not fit, it marks the group as stuck and tries a preemption. */
+  #tryToPlace(group: WaitingGroup, first: Task, ids: readonly string[], draft: PassDraft): number {
+    delete group.stuck;
+    const taskFilters = filtersIn(draft, first);
+    const { nodeIds: avoided, exclusion } =
+      this.#failedStarts.avoidanceFor(first, taskFilters, draft.now) ?? {};
+    const filters = exclusion ? [...taskFilters, exclusion.filter] : taskFilters;
+    const tried = ids.slice(0, remainingChangesIn(draft));
+    const placedCount = this.#place(group, first, tried, filters, draft, avoided);
+    if (placedCount < tried.length) {
+      const err = explainNone(filters, this.#nodes.hosts());
+      group.stuck = { err, capacityVersion: this.#capacityVersion, until: exclusion?.until };
+      this.#preempt(first, tried.length - placedCount, filters, this.#nodes.hosts(), draft);
+    }
+    return placedCount;
   }
 
   /** Places a group's tasks one by one, because their volumes, owners or reservations differ. */
@@ -300,18 +317,16 @@ export class Scheduler {
         continue;
       }
       const { attempts, explain, take } = affinity;
-      const isPlaced = attempts.some((one) => {
-        const avoided = this.#failedStarts.avoidanceFor(task, one, now)?.nodeIds;
-        return this.#place(group, task, [task.id], one, draft, avoided, take) > 0;
-      });
-      if (isPlaced) continue;
+      const tryToPlace = (attempt: readonly Filter[]): boolean => {
+        const avoided = this.#failedStarts.avoidanceFor(task, attempt, now)?.nodeIds;
+        return this.#place(group, task, [task.id], attempt, draft, avoided, take) > 0;
+      };
+      // The attempts go from all preferences to none, and the first success ends them.
+      if (attempts.some(tryToPlace)) continue;
       const required = attempts.at(-1) ?? filters;
-      explainWait(
-        task.id,
-        explain(this.#nodes) ?? explainNone(required, this.#nodes.hosts()),
-        draft,
-      );
-      this.#displace(task, 1, required, this.#nodes.hosts(), draft);
+      const err = explain(this.#nodes) ?? explainNone(required, this.#nodes.hosts());
+      explainWait(task.id, err, draft);
+      this.#preempt(task, 1, required, this.#nodes.hosts(), draft);
     }
   }
 
@@ -369,16 +384,17 @@ export class Scheduler {
     for (const id of ids) {
       if (remainingChangesIn(draft) <= 0) break;
       const host = this.#nodes.host(draft.view.task(id)?.nodeId ?? '');
-      const err = host === undefined ? undefined : explainRefusal(filters, host);
-      if (host !== undefined && err === undefined) {
+      if (host === undefined) continue;
+      const err = explainRefusal(filters, host);
+      if (err === undefined) {
         this.#nodes.add(host, load);
         hosts.push(host);
         confirmed.push(id);
         const fields = { status, ...claimResources(draft, host, load, first) };
         draft.changes.push({ op: 'patch', kind: 'task', id, fields });
-      } else if (host !== undefined && err !== undefined) {
+      } else {
         explainWait(id, err, draft);
-        this.#displace(first, 1, filters, [host], draft);
+        this.#preempt(first, 1, filters, [host], draft);
       }
     }
     this.#propose(group, load, confirmed, hosts);
@@ -388,7 +404,7 @@ export class Scheduler {
    * Preempts tasks of lower priority. A later pass uses their capacity, after their containers have stopped. Until then it is
    * reserved, so that their replacements do not take it.
    */
-  #displace(
+  #preempt(
     waiting: Task,
     count: number,
     filters: readonly Filter[],
@@ -399,13 +415,13 @@ export class Scheduler {
       if (remainingChangesIn(draft) < tasks.length) return;
       for (const { id } of tasks)
         draft.changes.push({ op: 'patch', kind: 'task', id, fields: { displaced: true } });
-      if (held !== undefined) this.#reserve(host, held);
+      if (held !== undefined) this.#withhold(host, held);
     }
   }
 
-  #reserve(host: LoadedNode, needs: Needs): void {
+  #withhold(host: LoadedNode, needs: Needs): void {
     host.capacity.take(needs);
-    this.#reservedCapacity.push({ host, needs });
+    this.#withheld.push({ host, needs });
   }
 
   #propose(
@@ -418,46 +434,42 @@ export class Scheduler {
     this.#waiting.remove(group, ids);
   }
 
-  /** Passes the capacity of a task that has ended to its replacement. */
-  #inherit({ id, replaces = '' }: Task): void {
-    const vacated = this.#vacated.get(replaces);
-    if (vacated === undefined) return;
-    this.#vacated.delete(replaces);
-    this.#vacated.set(id, vacated);
-  }
-
-  /** Applies a task's change to the waiting tasks and the hosts' loads. When a task ends, it records a failure and vacated capacity. */
+  /** Applies a task's change to the waiting tasks, the hosts' loads and the vacated capacity. */
   #updateLoad(before: Task | undefined, after: Task | undefined): void {
     const waited = before !== undefined && isWaiting(before);
     const waits = after !== undefined && isWaiting(after);
-    // The vacated capacity is no longer kept once the replacement waits for a node: waiting tasks get capacity in the order of priority.
-    if (waits || after === undefined || !isWanted(after.desired) || holdsPlace(after))
-      this.#vacated.delete((after ?? before)?.id ?? '');
+    const givesUpVacated =
+      waits || after === undefined || !isWanted(after.desired) || holdsPlace(after);
+    if (givesUpVacated) this.#vacated.delete((after ?? before)?.id ?? '');
     if (waits) {
       if (!waited) this.#waiting.enter(after);
       return;
     }
     if (waited) this.#waiting.leave(before);
-    if (!countsAlike(before, after)) {
-      if (before !== undefined) this.#uncount(before);
-      if (after !== undefined) this.#count(after);
+    if (!hasSameLoad(before, after)) {
+      if (before !== undefined) this.#removeLoad(before);
+      if (after !== undefined) this.#addLoad(after);
     }
-    const isEnd = after !== undefined && hasEnded(after) && !(before && hasEnded(before));
-    if (!isEnd) return;
+    const hasJustEnded = after !== undefined && hasEnded(after) && !(before && hasEnded(before));
+    if (hasJustEnded) this.#recordEnd(before, after);
+  }
+
+  /** Counts a task's failure against its node, and keeps the task's capacity if it will be replaced. */
+  #recordEnd(before: Task | undefined, after: Task): void {
     const host = this.#nodes.host(after.nodeId);
     if (host === undefined) return;
     if (isFailure(after.status.state)) host.fail(groupKey(after), after.meta.updatedAt);
-    // A service's task that has ended will be replaced. Its capacity is kept, since a task of lower priority would soon be preempted there.
-    if (before !== undefined && isWanted(after.desired) && after.desired !== 'complete')
-      this.#vacated.set(after.id, { host, load: loadOf(before) });
+    const willBeReplaced = isWanted(after.desired) && after.desired !== 'complete';
+    if (before !== undefined && willBeReplaced)
+      this.#vacated.add(after.id, { host, load: loadOf(before) });
   }
 
-  #count(task: Task): void {
+  #addLoad(task: Task): void {
     const host = loadedNodeOf(this.#nodes, task);
     if (host !== undefined) this.#nodes.add(host, loadOf(task));
   }
 
-  #uncount(task: Task): void {
+  #removeLoad(task: Task): void {
     const host = loadedNodeOf(this.#nodes, task);
     if (host === undefined) return;
     this.#capacityVersion += 1;
@@ -466,7 +478,7 @@ export class Scheduler {
 }
 
 /** Reports whether a change of a task leaves its load as it was. */
-const countsAlike = (before: Task | undefined, after: Task | undefined): boolean =>
+const hasSameLoad = (before: Task | undefined, after: Task | undefined): boolean =>
   before !== undefined &&
   after !== undefined &&
   holdsPlace(before) === holdsPlace(after) &&

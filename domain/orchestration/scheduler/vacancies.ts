@@ -31,6 +31,12 @@ import { startedBefore } from './start-order.ts';
  * - The "occupant" is the replica's task that holds resources on the node now. The node's free capacity already excludes those resources,
  *   so only the remainder of the vacancy, its "unused" part, has to be subtracted.
  * - A vacancy is "kept against" the waiting tasks that may not take its resources.
+ *
+ * Example: an update replaces a database task that reserves 4 GiB by one that reserves 3 GiB. The vacancy is 4 GiB. While the old task
+ * stops, it is the occupant and nothing is unused. Between the two tasks, all 4 GiB are unused. Once the new task is assigned, it is the
+ * occupant, and 1 GiB stays unused until a rollback is no longer expected.
+ *
+ * `Keepers` lives as long as the scheduler. `Vacancies` is created for each pass, and provides the filters that enforce the reservations.
  */
 
 /** One replica's reservation on one node, as a pass of the scheduler enforces it. */
@@ -38,7 +44,7 @@ interface Vacancy {
   /** The replica's present task. */
   readonly task: Task;
   /** Waiting tasks with this priority or a lower priority may not take the resources. */
-  readonly against: number;
+  readonly blockedPriority: number;
   /** When the replica last ran on the node, ms. */
   readonly since: number;
   readonly needs: Needs;
@@ -67,13 +73,15 @@ export class Keepers {
 
   /** Updates the index for one created, changed or deleted task. */
   observe(before: Task | undefined, after: Task | undefined): void {
-    const [from, to] = [before && reservedNodeOf(before), after && reservedNodeOf(after)];
-    if (before && from) {
-      const tasks = this.#byNode.get(from);
+    const oldNodeId = before && reservedNodeOf(before);
+    const newNodeId = after && reservedNodeOf(after);
+    if (before && oldNodeId) {
+      const tasks = this.#byNode.get(oldNodeId);
       tasks?.delete(before.id);
-      if (tasks?.size === 0) this.#byNode.delete(from);
+      if (tasks?.size === 0) this.#byNode.delete(oldNodeId);
     }
-    if (after && to) this.#byNode.getOrInsertComputed(to, () => new Map()).set(after.id, after);
+    if (after && newNodeId)
+      this.#byNode.getOrInsertComputed(newNodeId, () => new Map()).set(after.id, after);
   }
 }
 
@@ -111,10 +119,15 @@ const unusedOf = ({ needs, occupant }: Vacancy): Needs =>
   excessOver(needs, occupant ? loadOf(occupant).needs : noNeeds);
 
 /** Returns the vacancy with only that part of the old reservation which the replica's present task needs too. */
-const reduced = (vacancy: Vacancy): Vacancy => ({
+const reducedToPresentTask = (vacancy: Vacancy): Vacancy => ({
   ...vacancy,
   needs: combined(vacancy.needs, loadOf(vacancy.task).needs, Math.min),
 });
+
+const mostImportantFirst = (a: Vacancy, b: Vacancy): number =>
+  a.blockedPriority === b.blockedPriority
+    ? b.since - a.since
+    : b.blockedPriority - a.blockedPriority;
 
 /** Runs a calculation while the host's capacity lacks the unused parts of these vacancies. */
 function whileReserved<T>(
@@ -145,7 +158,9 @@ export class Vacancies {
   readonly #slotsByService = new Map<string, ReadonlyMap<SlotKey, Slot>>();
 
   constructor(view: View, now: number, keepers: Keepers) {
-    [this.#view, this.#now, this.#keepers] = [view, now, keepers];
+    this.#view = view;
+    this.#now = now;
+    this.#keepers = keepers;
   }
 
   /** Reports whether the task with this ID is the present task of a replica that has a vacancy on this host. */
@@ -168,7 +183,7 @@ export class Vacancies {
 
   /** A stricter `filtersFor`: protects the vacancies of all other replicas, including vacancies that this task is allowed to take. */
   sparingFiltersFor(task: Task): readonly Filter[] {
-    return this.#filters(task, (host) => this.#ofOthers(host, task));
+    return this.#filters(task, (host) => this.#vacanciesOfOtherReplicas(host, task));
   }
 
   #filters(task: Task, reservedOn: (host: LoadedNode) => readonly Vacancy[]): readonly Filter[] {
@@ -207,7 +222,7 @@ export class Vacancies {
 
   /**
    * Returns the other replicas' vacancies that the waiting task must leave free. A vacancy does not bind a task whose priority is above
-   * `against`. A replica "yields" the part of its vacancy that its new spec does not need in any of these cases:
+   * `blockedPriority`. A replica "yields" the part of its vacancy that its new spec does not need in any of these cases:
    * - The waiting task has a vacancy on this node too. Otherwise two replicas that exchange resources would wait for each other forever.
    * - The replica starts after the waiting task's service, so these two would also wait for each other forever.
    * - The waiting task is part of an update, or is newer than the update that freed the resources (`mayUseFreed`). This case does not apply
@@ -216,33 +231,37 @@ export class Vacancies {
   #reservedAgainst(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     const priority = priorityOf(waiting.serviceLabels);
     const hasOwnVacancy = this.#vacanciesOn(host).some(({ task }) => isSameReplica(task, waiting));
-    const others = this.#ofOthers(host, waiting);
-    const isContested = others.some((one) => this.#awaitsGrowth(one));
+    const others = this.#vacanciesOfOtherReplicas(host, waiting);
+    const growing = others.find((one) => this.#awaitsGrowth(one));
+    if (growing) this.#expireAt(capacityExpectedUntil(growing.task));
+    const isContested = growing !== undefined;
     return others.flatMap((one) => {
-      if (one.against < priority) return [];
+      if (one.blockedPriority < priority) return [];
       const yields =
         hasOwnVacancy ||
         one.awaited.has(waiting.serviceId) ||
         (!isContested && mayUseFreed(this.#view, waiting, one.task));
       if (!yields) return one;
       // A replica that yields keeps only what its present task needs, or nothing if the node is too full even for that.
-      return one.isOverdrawn ? [] : reduced(one);
+      return one.isOverdrawn ? [] : reducedToPresentTask(one);
     });
   }
 
   /**
    * Reports whether an update has stopped the replica, and the new task waits for more resources than the replica had. Such a replica
-   * cannot move, so it gets freed capacity first, for a limited time. If the result is true, `endsAt` is lowered to the end of that time.
+   * cannot move, so it gets freed capacity first, for a limited time.
    */
   #awaitsGrowth({ task, needs }: Vacancy): boolean {
-    const until = capacityExpectedUntil(task);
-    if (!isWaiting(task) || until <= this.#now || isEmpty(excessOver(loadOf(task).needs, needs)))
-      return false;
-    this.endsAt = Math.min(this.endsAt, until);
-    return true;
+    if (!isWaiting(task) || capacityExpectedUntil(task) <= this.#now) return false;
+    return !isEmpty(excessOver(loadOf(task).needs, needs));
   }
 
-  #ofOthers(host: LoadedNode, waiting: Task): readonly Vacancy[] {
+  /** Notes that a reservation expires at this time, so that the scheduler runs another pass then. */
+  #expireAt(time: number): void {
+    this.endsAt = Math.min(this.endsAt, time);
+  }
+
+  #vacanciesOfOtherReplicas(host: LoadedNode, waiting: Task): readonly Vacancy[] {
     return this.#vacanciesOn(host).filter(({ task }) => !isSameReplica(task, waiting));
   }
 
@@ -262,22 +281,24 @@ export class Vacancies {
     { node, capacity }: LoadedNode,
     keepers: ReadonlyMap<string, Task>,
   ): readonly Vacancy[] {
-    const replicas = new Map(
+    const keeperByReplica = new Map(
       [...keepers.values()].map((one) => [`${one.serviceId}.${one.slot}`, one]),
     );
-    const wanted = [...replicas.values()].flatMap((one) => this.#vacancyOf(one, node.id) ?? []);
-    wanted.sort((a, b) => (a.against === b.against ? b.since - a.since : b.against - a.against));
+    const wanted = [...keeperByReplica.values()]
+      .flatMap((keeper) => this.#vacancyOf(keeper, node.id) ?? [])
+      .sort(mostImportantFirst);
+    // Each granted vacancy takes its capacity, so that the next one is checked against the remainder. All of it is released at the end.
     const granted: Vacancy[] = [];
     const taken: Needs[] = [];
     for (const one of wanted) {
-      const needs = unusedOf(reduced(one));
+      const needs = unusedOf(reducedToPresentTask(one));
       const until = capacityExpectedUntil(one.task);
       if (capacity.hasCapacityFor(needs)) {
         capacity.take(needs);
         taken.push(needs);
         granted.push(one);
       } else if (until > this.#now) {
-        this.endsAt = Math.min(this.endsAt, until);
+        this.#expireAt(until);
         granted.push({ ...one, isOverdrawn: true });
       }
     }
@@ -310,20 +331,27 @@ export class Vacancies {
         ? Number.POSITIVE_INFINITY
         : rollbackExpectedUntil(service, task);
       if (until <= this.#now) return undefined;
-      this.endsAt = Math.min(this.endsAt, until);
-      const old = reservationOf(service, task, this.#now);
-      if (old === undefined || isEmpty(old.needs)) return undefined;
-      const against = highestBlockedPriority(view, task, nodeId);
-      if (against === undefined) return undefined;
-      // the node's capacity follows the log too, and still counts a task whose end is being committed
-      const occupant = slot.tasks
-        .map((one) => this.#keepers.on(nodeId)?.get(one.id) ?? one)
-        .findLast((one) => one.nodeId === nodeId && holdsPlace(one));
-      const awaited = startedBefore(task, view);
-      return { task, against, since: old.since, needs: old.needs, occupant, awaited };
+      this.#expireAt(until);
+      const reservation = reservationOf(service, task, this.#now);
+      if (reservation === undefined || isEmpty(reservation.needs)) return undefined;
+      const blockedPriority = highestBlockedPriority(view, task, nodeId);
+      if (blockedPriority === undefined) return undefined;
+      const { since, needs } = reservation;
+      const occupant = this.#occupantOf(slot, nodeId);
+      return { task, blockedPriority, since, needs, occupant, awaited: startedBefore(task, view) };
     } catch {
-      // an unreadable record must not affect the tasks of other services
+      // An unreadable record must not affect the tasks of other services.
       return undefined;
     }
+  }
+
+  /**
+   * Returns the replica's task that holds resources on the node. The keepers have the committed version of a task, which is preferred to
+   * the view's: the node's capacity also follows the committed log, and still counts a task whose end is being committed.
+   */
+  #occupantOf(slot: Slot, nodeId: string): Task | undefined {
+    return slot.tasks
+      .map((task) => this.#keepers.on(nodeId)?.get(task.id) ?? task)
+      .findLast((task) => task.nodeId === nodeId && holdsPlace(task));
   }
 }

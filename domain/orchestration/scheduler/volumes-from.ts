@@ -65,7 +65,7 @@ function candidates(view: View, task: Task, source: Service): readonly Task[] {
     const node = view.node(nodeId);
     return node !== undefined && conditionOf(node) === undefined && constraintsAllow(task, node);
   };
-  // a fixed order of nodes, so that a restarted task finds the same data
+  // The nodes of a global source are sorted, so that a restarted task finds the same data
   return all.filter(isUsable).toSorted((a, b) => compareText(a.nodeId, b.nodeId));
 }
 
@@ -78,15 +78,10 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   const preferred: Filter[] = [];
   const mounts = new Map<string, Mount>();
   for (const { name, isReadOnly } of sources) {
-    const service = view.serviceByName(name);
-    const [source] = service ? candidates(view, task, service) : [];
-    const [anyTask] = view.tasksOfService(service?.id ?? '');
-    // The source has tasks, but its volumes are on other nodes, so the global task runs without them.
-    if (isPreassigned && source === undefined && anyTask !== undefined) continue;
-    if (source === undefined || !hasStarted(source))
-      return { err: `waiting for service ${name} to run` };
-    if (!sharesVolumes(source.spec.ContainerSpec.Labels))
-      return { err: `waiting for service ${name} to run with ${engineLabels.sharesVolumes}=true` };
+    const source = sourceTaskFor(view, task, name);
+    if (source === undefined) continue;
+    if (isWait(source)) return source;
+    // These are the paths of the source's anonymous volumes, as its node has reported them.
     const targets = source.status.container?.volumes ?? [];
     const homes = anonymousHomesOf(view, source);
     const onAnyOf = (ids: readonly string[]): Filter =>
@@ -109,9 +104,26 @@ export function volumesFrom(view: View, task: Task): VolumesFrom | Wait {
   return { required, preferred, mounts: [...mounts.values()] };
 }
 
+/**
+ * Returns the task of the named service whose volumes `task` mounts, or a wait until that task has started (rule 1). Returns undefined if
+ * a global service's task runs without these volumes, because they are on other nodes (rule 4).
+ */
+function sourceTaskFor(view: View, task: Task, name: string): Task | Wait | undefined {
+  const service = view.serviceByName(name);
+  const [source] = service ? candidates(view, task, service) : [];
+  const [anyTask] = view.tasksOfService(service?.id ?? '');
+  const isOnlyElsewhere = source === undefined && anyTask !== undefined;
+  if (task.nodeId !== '' && isOnlyElsewhere) return undefined;
+  if (source === undefined || !hasStarted(source))
+    return { err: `waiting for service ${name} to run` };
+  if (!sharesVolumes(source.spec.ContainerSpec.Labels))
+    return { err: `waiting for service ${name} to run with ${engineLabels.sharesVolumes}=true` };
+  return source;
+}
+
 /** Reports whether a source's volume has arrived on the node of a global service's task, which must restart to mount it. */
 export function lacksSourceVolume(view: View, task: Task): boolean {
-  // this runs for every node, so sources without records, such as global ones, are ruled out first
+  // This runs for every node, so sources without volume records, such as global services, are ruled out first.
   const hasRecords = volumeSourcesIn(task.spec.ContainerSpec.Labels)
     .flatMap(({ name }) => view.serviceByName(name) ?? [])
     .some((source) => anonymousHomesOf(view, firstSlotOf(source)).length > 0);
