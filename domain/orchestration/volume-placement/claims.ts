@@ -38,6 +38,9 @@ import { cleanPath, directoryNamesOf, holdsNoData } from './directories.ts';
  * Three kinds of storage can be claimed: named volumes, anonymous volumes, and "tracked directories", which are bind-mounted paths that the
  * label `natswarm.directories` lists. A "home" in lower case is a copy that tasks use (`homesOf`). A "sidecar" is a service whose replicas
  * run on the nodes of another service's replicas. A "source" is a service whose anonymous volumes others mount with `volumes_from`.
+ *
+ * The entry point is `claimsOf`, and `ownClaimsOf` has the rules for pinning. The file has four parts: slots and their names, the volume
+ * policy, claims, and the reverse lookups from a volume to the slots and tasks that use it.
  */
 
 /** A slot's need for a local volume. */
@@ -51,6 +54,8 @@ export interface VolumeClaim {
   /** For an anonymous volume that several services mount: the slot that the volume belongs to. All its users share the same copy. */
   readonly owner?: string;
 }
+
+// ---- Slots and their names
 
 /** A task, or a slot of a service that need not have a task. */
 export type Claimant = Template & Pick<Task, 'slot'>;
@@ -102,6 +107,8 @@ export const sidecarsOf = (view: View, serviceName: string): readonly Service[] 
   ...view.where('service', 'owner', serviceName.toLowerCase()),
 ];
 
+// ---- The volume policy
+
 /**
  * A volume policy, or `default` if no label sets a policy. Under `default`, a replica is placed as under `prefer` at first. The replica
  * is pinned as soon as it is recorded as the user of a copy that it mounts writable.
@@ -128,6 +135,8 @@ export function volumePolicyOf(view: View, service: Pick<Service, 'spec'>): Effe
 /** Reports whether the service's policy makes its replicas wait for their data. */
 export const waitsForData = (view: View, service: Pick<Service, 'spec'>): boolean =>
   ['default', 'pinned'].includes(volumePolicyOf(view, service));
+
+// ---- Claims
 
 /** Returns the slot, followed by the slots with the same number in its sidecar services. All of these run on the same node. */
 export const withSidecars = (view: View, task: Claimant): readonly Claimant[] => [
@@ -173,17 +182,14 @@ export function anonymousHomesOf(view: View, slot: Claimant): readonly Home[] {
 }
 
 /** Reports whether the mount is writable, persistent storage at a database path. */
-export const isDatabaseMount = ({
-  Type,
-  Source,
-  Target = '',
-  ReadOnly,
-  VolumeOptions,
-}: Mount): boolean =>
-  (Type === 'bind' ? !holdsNoData(Source ?? '') : Type === 'volume' && Boolean(Source)) &&
-  !ReadOnly &&
-  VolumeOptions?.DriverConfig?.Options?.['type'] !== 'tmpfs' &&
-  isDatabasePath(cleanPath(Target));
+export function isDatabaseMount(mount: Mount): boolean {
+  const { Type, Source, Target = '', ReadOnly, VolumeOptions } = mount;
+  const isDataBind = Type === 'bind' && !holdsNoData(Source ?? '');
+  const isNamedVolume = Type === 'volume' && Boolean(Source);
+  if (!isDataBind && !isNamedVolume) return false;
+  const isInMemory = VolumeOptions?.DriverConfig?.Options?.['type'] === 'tmpfs';
+  return !ReadOnly && !isInMemory && isDatabasePath(cleanPath(Target));
+}
 
 /**
  * Reports whether an anonymous volume pins its slot as a database's data. The service's current labels decide, so that a label change can
@@ -337,6 +343,8 @@ export function stableName(source: string, task: Claimant): string {
   }
 }
 
+// ---- The slots and tasks that use a volume
+
 /** Returns the tasks on a node that have, or may soon have, the volume open. */
 export const tasksUsing = (view: View, name: string, nodeId: string): readonly Task[] =>
   [...view.tasksOfNode(nodeId)].filter(
@@ -365,16 +373,19 @@ export const presentUsers = (
 
 /** Returns the slots that mount the volume, whatever their policy. The first slot stands for its service, unless a name is templated. */
 export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
-  [...view.list('service')].flatMap((service) => {
-    if (isFinishedJob(service)) return [];
-    if (directoriesOf(view, firstSlotOf(service)).includes(name)) return [firstSlotOf(service)];
-    const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
-    const isTemplated = sources.some(isTemplate);
-    if (!(isTemplated || sources.includes(name)) || backupPlanOf(service.spec.TaskTemplate))
-      return [];
-    const slots = isTemplated ? claimantsOf(service) : [firstSlotOf(service)];
-    return slots.filter((slot) => volumeNamesOf(slot).includes(name));
-  });
+  [...view.list('service')].flatMap((service) => slotsOfServiceMounting(view, service, name));
+
+function slotsOfServiceMounting(view: View, service: Service, name: string): readonly Claimant[] {
+  if (isFinishedJob(service)) return [];
+  const firstSlot = firstSlotOf(service);
+  if (directoriesOf(view, firstSlot).includes(name)) return [firstSlot];
+  const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);
+  const isTemplated = sources.some(isTemplate);
+  const mayMount = isTemplated || sources.includes(name);
+  if (!mayMount || backupPlanOf(service.spec.TaskTemplate)) return [];
+  const slots = isTemplated ? claimantsOf(service) : [firstSlot];
+  return slots.filter((slot) => volumeNamesOf(slot).includes(name));
+}
 
 /** Reports whether the volume is anonymous, its service was removed, and no other service mounts it. */
 export const isOrphanedVolume = (view: View, { id, anonymousOf, copies }: Home): boolean =>

@@ -1,5 +1,6 @@
 import { firstStartLevel, levelOf } from '../../store/format/levels.ts';
 import { limits } from '../../common/limits.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
 import { sameData } from '../../common/same-data.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Home } from '../../store/homes.ts';
@@ -14,7 +15,10 @@ import { withFirstTasks, bound, reused } from './lifecycle.ts';
  * so the copy has no data and pins no replica. The list holds the tasks that were placed there meanwhile. Without the list (undefined),
  * the copy counts as used. This function also returns undefined if the list is full.
  */
-function withTask(ids: readonly string[] | undefined, id: string): readonly string[] | undefined {
+function firstTasksWith(
+  ids: readonly string[] | undefined,
+  id: string,
+): readonly string[] | undefined {
   if (ids === undefined || ids.includes(id)) return ids;
   return ids.length < limits.volumeUsersMax ? [...ids, id] : undefined;
 }
@@ -42,17 +46,14 @@ export class HomeDrafts {
   /** Stores a changed record. A new record is ignored if the limit on records is reached. */
   set(home: Home): void {
     const before = this.get(home.id);
-    if (
-      before
-        ? !sameData(recordOf(before), recordOf(home))
-        : this.#view.count('home') + this.size < limits.volumeHomesMax
-    )
-      this.#changed.set(home.id, home);
+    if (before && sameData(recordOf(before), recordOf(home))) return;
+    if (!before && this.#view.count('home') + this.size >= limits.volumeHomesMax) return;
+    this.#changed.set(home.id, home);
   }
 
   /** Records that the scheduler has placed a task on this node. A copy that is created for it pins only if a container starts on it. */
   place(claim: VolumeClaim, nodeId: string, taskId: string): void {
-    const isNew = this.#createsCopy(claim, nodeId);
+    const isNew = this.#createsProvisionalCopy(claim, nodeId);
     this.bind(claim, nodeId, taskId, isNew);
     const home = this.get(claim.name);
     const copy = home && copyOn(home, nodeId);
@@ -64,7 +65,7 @@ export class HomeDrafts {
    * Reports whether the placement creates a provisional copy, which pins only after a container has started on it. The new copy is final at
    * once if the volume was released, or if the slot leaves a copy on another node behind, so that the old data stays given up.
    */
-  #createsCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
+  #createsProvisionalCopy({ name, user }: VolumeClaim, nodeId: string): boolean {
     const { copies = [], survey, isReleased } = this.get(name) ?? {};
     return (
       // The swarm's feature level must support provisional copies.
@@ -82,33 +83,27 @@ export class HomeDrafts {
    */
   bind({ name, user }: VolumeClaim, nodeId: string, taskId: string, isNew = false): void {
     const home = this.get(name) ?? { id: name, copies: [] };
-    const existingOrNewCopy = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
+    const target = copyOn(home, nodeId) ?? newCopy(this.#view, nodeId, 'live');
     // Neither a volume on network storage nor the target of an unfinished transfer records its slots.
-    if (home.isShared || isUnfinished(existingOrNewCopy)) return;
-    const firstTasks = withTask(isNew ? [] : existingOrNewCopy.firstTasks, taskId);
-    if (existingOrNewCopy.users.includes(user)) {
-      if (firstTasks !== existingOrNewCopy.firstTasks)
-        this.set(withFirstTasks(home, existingOrNewCopy, firstTasks));
+    if (home.isShared || isUnfinished(target)) return;
+    const firstTasks = firstTasksWith(isNew ? [] : target.firstTasks, taskId);
+    if (target.users.includes(user)) {
+      if (firstTasks !== target.firstTasks) this.set(withFirstTasks(home, target, firstTasks));
       return;
     }
-    const updatedCopy = { ...existingOrNewCopy, firstTasks };
-    // If the copy's list of users is full, the slots of removed services are dropped to free space.
-    const isFull = updatedCopy.users.length >= limits.volumeUsersMax;
-    const others = isFull
-      ? updatedCopy.users.filter((other) => serviceOfUser(this.#view, other))
-      : updatedCopy.users;
     // For a tracked directory, copies that were only found on other nodes are dropped: the same path there is an unrelated directory.
-    const copies = home.copies.filter(
-      (copy) => copy === existingOrNewCopy || copy.state !== 'found' || !isDirectory(name),
-    );
-    this.set(
-      bound(
-        { ...home, copies },
-        updatedCopy,
-        user,
-        [...others, user].slice(0, limits.volumeUsersMax),
-      ),
-    );
+    const isUnrelatedDirectory = (copy: VolumeCopy): boolean =>
+      copy !== target && copy.state === 'found' && isDirectory(name);
+    const copies = home.copies.filter((copy) => !isUnrelatedDirectory(copy));
+    const users = this.#usersWith(target, user);
+    this.set(bound({ ...home, copies }, { ...target, firstTasks }, user, users));
+  }
+
+  /** Returns the copy's users with one more slot. If the list is full, the slots of removed services are dropped to free space. */
+  #usersWith({ users }: VolumeCopy, user: string): readonly string[] {
+    const isFull = users.length >= limits.volumeUsersMax;
+    const remaining = isFull ? users.filter((other) => serviceOfUser(this.#view, other)) : users;
+    return [...remaining, user].slice(0, limits.volumeUsersMax);
   }
 
   /** Returns the changes that store all changed records. */

@@ -10,6 +10,9 @@ import { copyOn } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { lastMoveOf } from './marks.ts';
 
+/** A task's claim on a local volume, with the volume's record, which lists its copies on the nodes. */
+type RecordedClaim = VolumeClaim & { readonly home: Home };
+
 /** What the leader expects of a task's volumes. The task's node compares it with the disk. */
 export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'>;
 
@@ -28,32 +31,52 @@ export const isRequired = (
 export function expectationsOf(
   view: View,
   task: Task,
-  needs: readonly (VolumeClaim & { readonly home: Home })[],
+  needs: readonly RecordedClaim[],
   nodeId: string,
 ): Expectations {
-  const localVolumes = needs.flatMap((need) => {
-    const copy = copyOn(need.home, nodeId);
+  const localVolumes = needs
     // The claims of the task's sidecars are among `needs`, but belong to other tasks.
-    if (need.user !== userNameOf(view, task)) return [];
-    // The node creates a new directory, or warns of a deleted volume, only if the task lists it.
-    if (copy?.confirmedAt === undefined)
-      return isDirectory(need.name) || need.home.wasDeleted
-        ? { name: need.name, isRequired: false }
-        : [];
-    return compact({
-      name: need.name,
-      isRequired: isRequired(view, task, need, copy),
-      dataId: copy.dataId,
-      // The last move that the leader knows of. If the disk shows a later one, the copy is outdated, and the task must not start.
-      movedAt: need.isPinned && !isDirectory(need.name) ? lastMoveOf(need.home) : undefined,
-    });
+    .filter(({ user }) => user === userNameOf(view, task))
+    .flatMap((need) => expectedVolume(view, task, need, nodeId) ?? []);
+  return {
+    ...(localVolumes.length > 0 && { localVolumes }),
+    ...(backupPlanOf(task.spec) && backupFields(view, task, needs, nodeId)),
+  };
+}
+
+/** Returns what the node should find in one volume, or undefined if there is nothing to check. */
+function expectedVolume(
+  view: View,
+  task: Task,
+  need: RecordedClaim,
+  nodeId: string,
+): NonNullable<Task['localVolumes']>[number] | undefined {
+  const { name, home } = need;
+  const copy = copyOn(home, nodeId);
+  if (copy?.confirmedAt === undefined) {
+    // The copy is not known to exist. The node creates a new directory, or warns of a deleted volume, only if the task lists it.
+    return isDirectory(name) || home.wasDeleted ? { name, isRequired: false } : undefined;
+  }
+  return compact({
+    name,
+    isRequired: isRequired(view, task, need, copy),
+    dataId: copy.dataId,
+    // The last move that the leader knows of. If the disk shows a later one, the copy is outdated, and the task must not start.
+    movedAt: need.isPinned && !isDirectory(name) ? lastMoveOf(home) : undefined,
   });
-  // Only a backup task gets backup terms: those of its first volume in `backup`, and the rest by name in `otherBackups`.
-  const [first, ...others] = (backupPlanOf(task.spec) ? needs : []).map(
+}
+
+/** Returns a backup task's terms: those of its first volume in `backup`, and those of the others by name in `otherBackups`. */
+function backupFields(
+  view: View,
+  task: Task,
+  needs: readonly RecordedClaim[],
+  nodeId: string,
+): Pick<Task, 'backup' | 'otherBackups'> {
+  const [first, ...others] = needs.map(
     ({ name, home }) => [name, backupTermsOf(view, home, task, nodeId)] as const,
   );
   return {
-    ...(localVolumes.length > 0 && { localVolumes }),
     ...(first && { backup: first[1] }),
     ...(others.length > 0 && { otherBackups: Object.fromEntries(others) }),
   };

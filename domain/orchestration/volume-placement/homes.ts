@@ -29,11 +29,14 @@ import { isOutdatedCopy, outdatedProblem, writesTo } from './marks.ts';
 import { claimProblem, replacementAdvice } from './outage.ts';
 
 /**
- * Decides which copies of a local volume a task may use, and when it must wait. A `Home` is the volume's record; a copy that tasks already
- * use is a home, and a "found" copy is one that the search of the nodes (`survey`) has discovered. A copy is outdated if a mark on its
- * disk shows that the data was moved to another node. A pinned task waits for its data instead of starting without it.
- * A slot is one replica of a service, and a copy's `users` are the slots that are recorded on that copy. A claim is a slot's need for one
- * volume. `homesOf` returns the copies in the states `live` and `missing`; a `missing` copy has vanished from its node's disk.
+ * Decides which copies of a local volume a task may use (`homesFor`), and when it must wait (`lockOn`). The terms:
+ *
+ * - A `Home` is the volume's record, which lists its copies on the nodes.
+ * - A "home" is a copy that tasks use (`homesOf`). It is `live`, or `missing` if it has vanished from its node's disk.
+ * - A "found" copy is one that the search of the nodes (`survey`) has discovered.
+ * - A copy is "outdated" if a mark on its disk shows that the data was moved to another node.
+ * - A "slot" is one replica of a service. A copy's `users` are the slots that are recorded on that copy.
+ * - A "claim" is a slot's need for one volume. A "pinned" task waits for its data instead of starting without it.
  */
 
 /** The reason why a task cannot be placed yet. */
@@ -112,24 +115,40 @@ function candidatesFor(
   claim: VolumeClaim,
   home: Home,
 ): readonly VolumeCopy[] | Wait {
-  const [live, found] = [homesOf(home), foundCopies(home).filter(({ volume }) => !volume)];
+  const homes = homesOf(home);
   if (backupPlanOf(task.spec))
-    return live.length === 1
-      ? live
-      : { err: `volume ${home.id} has ${live.length} homes, and a backup needs exactly one` };
-  const own = live.filter(({ users }) => users.includes(claim.owner ?? claim.user));
-  if (own.length > 0) return own;
+    return homes.length === 1
+      ? homes
+      : { err: `volume ${home.id} has ${homes.length} homes, and a backup needs exactly one` };
+  const homesOfSlot = homes.filter(({ users }) => users.includes(claim.owner ?? claim.user));
+  if (homesOfSlot.length > 0) return homesOfSlot;
   // The services that mount one anonymous volume (`volumes_from`) all use its existing homes.
-  if (claim.owner !== undefined && live.length > 0) return live;
+  if (claim.owner !== undefined && homes.length > 0) return homes;
   const isPinned = claim.isPinned && !home.isShared;
   // A pinned replica shares a home unless its placement rules keep it away. An unpinned replica shares only a home that no replica of its
   // own service uses yet.
-  const shareable = live.filter((copy) =>
+  const shareable = homes.filter((copy) =>
     isPinned ? !spreadsFrom(view, task, home.id, copy) : replicasOn(task, copy) === 0,
   );
   if (shareable.length > 0) return shareable;
+  // A copy with `volume` is in a spare Docker volume, which tasks do not mount.
+  const found = foundCopies(home).filter(({ volume }) => !volume);
   const allowedFound = found.filter(({ nodeId }) => constraintsAllow(task, view.node(nodeId)));
-  if (!isPinned || live.length > 0) return allowedFound;
+  if (!isPinned || homes.length > 0) return allowedFound;
+  return candidatesForFirstHome(view, task, home, found, allowedFound);
+}
+
+/**
+ * Returns the found copies among which a pinned task chooses the volume's first home, or a wait if the choice is ambiguous.
+ * @param allowedFound those of `found` whose nodes the task's constraints allow
+ */
+function candidatesForFirstHome(
+  view: View,
+  task: Task,
+  home: Home,
+  found: readonly VolumeCopy[],
+  allowedFound: readonly VolumeCopy[],
+): readonly VolumeCopy[] | Wait {
   // The user still has to choose among the copies. An outdated copy is returned because its mark names the node to recommend.
   if (allowedFound.some(isOutdatedCopy)) return allowedFound.filter(isOutdatedCopy);
   // If the constraints rule out all found copies, they still count, so that the task does not start empty elsewhere. That does not apply
@@ -180,10 +199,13 @@ function replicasPerNode(task: Task): number {
 }
 
 /** Reports whether the task's placement deliberately keeps it apart from the current users of a copy. */
-const spreadsFrom = (view: View, task: Task, name: string, copy: VolumeCopy): boolean =>
-  replicasOn(task, copy) >= replicasPerNode(task) ||
-  (!constraintsAllow(task, view.node(copy.nodeId)) &&
-    presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length));
+function spreadsFrom(view: View, task: Task, name: string, copy: VolumeCopy): boolean {
+  const isNodeFull = replicasOn(task, copy) >= replicasPerNode(task);
+  if (isNodeFull) return true;
+  if (constraintsAllow(task, view.node(copy.nodeId))) return false;
+  // The task's constraints exclude the node. That counts as deliberate only if a user of the copy has constraints too.
+  return presentUsers(view, name, copy).some(({ spec }) => spec.Placement?.Constraints?.length);
+}
 
 /**
  * Reports whether a task may mount whatever this node has under the volume's name. A home may always be mounted. A copy that is to be
@@ -193,7 +215,8 @@ export function mayMountOn(home: Home, nodeId: string, isPinned: boolean): boole
   const copy = copyOn(home, nodeId);
   if (copy && isHome(copy)) return true;
   if (copy && (copy.isPruned || isUnfinished(copy))) return false;
-  return home.transfer?.to !== nodeId && (!isPinned || (copy?.state ?? 'found') === 'found');
+  if (home.transfer?.to === nodeId) return false;
+  return !isPinned || (copy?.state ?? 'found') === 'found';
 }
 
 /**
@@ -217,18 +240,25 @@ export function lockOn(view: View, task: Task, home: Home): Wait | undefined {
     };
   for (const { nodeId, users } of live) {
     // Only containers on reachable nodes block the task. Among several homes, only the slot's own matters.
-    if (!isNodeUp(view, nodeId) || (live.length > 1 && !users.includes(userNameOf(view, task))))
-      continue;
-    const others = tasksUsing(view, id, nodeId);
-    if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
-    // The slot's previous task is still stopping.
-    if (others.some((other) => !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task)))
-      return silentWait;
-    // A stack may be removed and deployed under another name before its containers have stopped.
-    const removed = others.filter(({ serviceId }) => view.service(serviceId) === undefined);
-    if (removed.some((other) => writesTo(other, id) && writesTo(task, id))) return silentWait;
+    if (!isNodeUp(view, nodeId)) continue;
+    if (live.length > 1 && !users.includes(userNameOf(view, task))) continue;
+    const wait = waitForOtherTasks(view, task, id, nodeId);
+    if (wait) return wait;
   }
   return undefined;
+}
+
+/** Returns a wait if another task that has the volume open on this node must finish first. */
+function waitForOtherTasks(view: View, task: Task, id: string, nodeId: string): Wait | undefined {
+  const others = tasksUsing(view, id, nodeId);
+  if (others.some(stopsUsers)) return { err: `waiting for the backup of volume ${id}` };
+  const isStoppingPredecessor = (other: Task): boolean =>
+    !isWanted(other.desired) && slotNameOf(other) === slotNameOf(task);
+  if (others.some(isStoppingPredecessor)) return silentWait;
+  // A stack may be removed and deployed under another name before its containers have stopped.
+  const ofRemovedServices = others.filter(({ serviceId }) => view.service(serviceId) === undefined);
+  const wouldBothWrite = (other: Task): boolean => writesTo(other, id) && writesTo(task, id);
+  return ofRemovedServices.some(wouldBothWrite) ? silentWait : undefined;
 }
 
 /** Returns the first slot of each "peer": a service that should share the task's node. A peer that does not exist gives undefined. */

@@ -39,18 +39,21 @@ import { continuationsOf } from './lost-homes.ts';
  * - `replaced`: a user has chosen other data.
  * - `partial` or `staged`: incoming data, before or after the transfer's first full pass.
  *
- * `isPruned` requests an erasure, and `proof` is what rule 2 requires for it: a `newer` copy, any `home` with data, or `none`.
- * `isChosen` marks data that a user has restored or imported, and that may therefore begin a new backup history.
- * `blank` marks an anonymous volume without files; with the value `new`, that still has to be confirmed.
- * `dataId` identifies the data in a copy, and changes if the Docker volume is deleted and created again.
- * `volume` is the name of the spare that holds a copy, and is undefined for a copy in the volume itself.
- * `firstTasks` lists the tasks that were placed on a new home, until a container has started there.
- * `mark` is a "move mark": a note on the copy's disk that the data was moved to another node. It is unrelated to `erasingAt`.
+ * Other fields of a copy:
+ * - `isPruned` requests an erasure, and `proof` is what rule 2 requires for it: a `newer` copy, any `home` with data, or `none`.
+ * - `isChosen` marks data that a user has restored or imported, and that may therefore begin a new backup history.
+ * - `blank` marks an anonymous volume without files; with the value `new`, that still has to be confirmed.
+ * - `dataId` identifies the data in a copy, and changes if the Docker volume is deleted and created again.
+ * - `volume` is the name of the spare that holds a copy, and is undefined for a copy in the volume itself.
+ * - `firstTasks` lists the tasks that were placed on a new home, until a container has started there.
+ * - `mark` is a "move mark": a note on the copy's disk that the data was moved to another node. It is unrelated to `erasingAt`.
+ *
  * A "transfer" is a move, restore, import or adoption. Its "exchange" swaps the files of the spare and the target (rule 5).
  *
  * Functions are named after the event that they apply: `vanished(home, copy)` returns the record after the copy has vanished.
  */
 
+/** Returns the record with this copy added, or in place of the copy's earlier version. */
 const withCopy = (home: Home, copy: VolumeCopy): Home => ({
   ...home,
   copies: home.copies.some((one) => isSameCopy(one, copy))
@@ -64,6 +67,7 @@ export const forgotten = (home: Home, copy: VolumeCopy): Home => ({
   copies: home.copies.filter((one) => !isSameCopy(one, copy)),
 });
 
+/** Returns the copy as a leftover in this state, without the fields that tie slots to it. */
 const leftover = (copy: VolumeCopy, state: CopyState): VolumeCopy => ({
   ...copy,
   state,
@@ -99,10 +103,10 @@ const mayBeOnlyCopy = ({ id }: Home): string =>
  */
 function superseded(home: Home, leftBy?: string): Home {
   const copies = home.copies.map((copy): VolumeCopy => {
-    const isPending = copy.isPruned && copy.proof !== 'none';
-    const rest = isPending ? withErasureWithdrawn(copy, mayBeOnlyCopy(home)) : copy;
-    if (rest.state !== 'moved') return rest;
-    return leftBy ? { ...rest, state: 'abandoned', leftBy } : { ...rest, state: 'replaced' };
+    const erasureReliesOnHome = copy.isPruned && copy.proof !== 'none';
+    const kept = erasureReliesOnHome ? withErasureWithdrawn(copy, mayBeOnlyCopy(home)) : copy;
+    if (kept.state !== 'moved') return kept;
+    return leftBy ? { ...kept, state: 'abandoned', leftBy } : { ...kept, state: 'replaced' };
   });
   // Earlier versions did not record which data the last backup was of, so the outgoing data's ID is stored for it now.
   const backup = { dataId: homesOf(home)[0]?.dataId ?? '', ...home.backup };
@@ -143,31 +147,34 @@ const rehomed = (
 // ---- Tasks
 
 /**
- * Records that the slot `user` uses the copy `own` from now on, and takes the slot off the copy that it used before.
- * @param users the complete new list of users of `own`
+ * Records that the slot `user` uses `target` from now on, and takes the slot off the copy that it used before.
+ * @param users the complete new list of users of `target`
  */
-export function bound(home: Home, own: VolumeCopy, user: string, users: readonly string[]): Home {
+export function bound(
+  home: Home,
+  target: VolumeCopy,
+  user: string,
+  users: readonly string[],
+): Home {
   const leavesData = home.copies.some((copy) => copy.users.includes(user));
   // A slot that leaves another copy behind, or that gives the volume its only home, starts on other data (rule 4).
   const base = leavesData || homesOf(home).length === 0 ? superseded(home) : home;
-  const copies = base.copies.map((copy): VolumeCopy => {
-    if (!copy.users.includes(user)) return copy;
-    const others = copy.users.filter((other) => other !== user);
-    // No data is left behind in an empty volume.
-    if (seemsBlank(copy) && others.length === 0) return leftover(copy, 'found');
-    return {
-      ...copy,
-      users: others,
-      leftBy: user,
-      state: others.length > 0 ? copy.state : 'abandoned',
-    };
-  });
-  // only the disk can show that a missing volume is back
-  const state = own.state === 'missing' ? 'missing' : 'live';
+  const copies = base.copies.map((copy) => withoutUser(copy, user));
+  // Only a report from the disk can show that a missing volume is back.
+  const state = target.state === 'missing' ? 'missing' : 'live';
   return withCopy(
     { ...base, copies },
-    { ...withErasureWithdrawn(own), state, users, leftBy: undefined },
+    { ...withErasureWithdrawn(target), state, users, leftBy: undefined },
   );
+}
+
+/** Takes a slot off a copy. A copy that loses its last user is `abandoned`, or only `found` if it is empty, since no data is left behind. */
+function withoutUser(copy: VolumeCopy, user: string): VolumeCopy {
+  if (!copy.users.includes(user)) return copy;
+  const remainingUsers = copy.users.filter((other) => other !== user);
+  if (seemsBlank(copy) && remainingUsers.length === 0) return leftover(copy, 'found');
+  const state = remainingUsers.length > 0 ? copy.state : 'abandoned';
+  return { ...copy, users: remainingUsers, leftBy: user, state };
 }
 
 /** Records that a new task may write to this copy, so that earlier reports cease to prove that it is empty. */
@@ -236,37 +243,49 @@ const sizeChangeMin = 0.02;
 export function withObservation(
   home: Home,
   copy: VolumeCopy,
-  { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork }: Observation,
+  report: Observation,
   now: number,
 ): Home {
-  const hasOtherData = copy.dataId !== undefined && dataId !== copy.dataId;
-  const wasMissing = copy.state === 'missing';
-  const { bytes = -1 } = copy;
-  const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
-  const next: VolumeCopy = {
-    ...copy,
-    dataId,
-    // A node that could not inspect the files reports none of these.
-    ...(isEmpty !== undefined && { realPath, isOnNetwork }),
-    // someone else has written to an unused copy
-    ...(isUnused(copy) && (hasOtherData || (isResized && bytes >= 0)) && { firstTasks: undefined }),
-    state: wasMissing ? 'live' : copy.state,
-    ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
-  };
-  const wasRecreated = hasOtherData || (wasMissing && copy.dataId === undefined);
+  const observed = observedCopy(copy, report, now);
   // After `volume release`, an empty copy has no old data to protect, so it becomes `found`, which tasks may mount again.
-  const isBlank =
-    home.isReleased && isEmpty && next.state === 'replaced' && !copy.volume && !copy.isPruned;
-  if (isBlank) return withCopy(home, { ...next, state: 'found' });
-  if (!wasRecreated) return withCopy(home, next);
+  const isEmptyAfterRelease = home.isReleased && report.isEmpty && observed.state === 'replaced';
+  if (isEmptyAfterRelease && !copy.volume && !copy.isPruned)
+    return withCopy(home, { ...observed, state: 'found' });
+  const isBackWithUnknownData = copy.state === 'missing' && copy.dataId === undefined;
+  const wasRecreated = hasOtherData(copy, report) || isBackWithUnknownData;
+  if (!wasRecreated) return withCopy(home, observed);
   // The volume was deleted and created again. A leftover loses its relation to the home, and a home now has other data (rule 4).
   if (!isHome(copy))
     return withCopy(home, {
-      ...withErasureWithdrawn(next, 'it has other data now'),
+      ...withErasureWithdrawn(observed, 'it has other data now'),
       state: 'found',
     });
-  const fresh = { ...next, confirmedAt: now, isChosen: undefined };
-  return withCopy(superseded(home, copy.users[0]), fresh);
+  const recreated = { ...observed, confirmedAt: now, isChosen: undefined };
+  return withCopy(superseded(home, copy.users[0]), recreated);
+}
+
+/** Reports whether the node has reported a different data ID than the recorded one. */
+const hasOtherData = (copy: VolumeCopy, { dataId = copy.dataId }: Observation): boolean =>
+  copy.dataId !== undefined && dataId !== copy.dataId;
+
+/** Returns the copy with the reported facts. A `missing` copy is `live` again. */
+function observedCopy(copy: VolumeCopy, report: Observation, now: number): VolumeCopy {
+  const { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork } = report;
+  const { bytes = -1 } = copy;
+  const wasMeasured = bytes >= 0;
+  const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
+  const wasWritten = hasOtherData(copy, report) || (isResized && wasMeasured);
+  // A node that could not inspect the files reports neither `isEmpty` nor their location.
+  const wasInspected = isEmpty !== undefined;
+  return {
+    ...copy,
+    dataId,
+    ...(wasInspected && { realPath, isOnNetwork }),
+    // A copy on which no task has started ceases to count as unused when another program writes to it.
+    ...(isUnused(copy) && wasWritten && { firstTasks: undefined }),
+    state: copy.state === 'missing' ? 'live' : copy.state,
+    ...(isResized && { bytes: size, confirmedAt: copy.confirmedAt ?? now }),
+  };
 }
 
 /** Stores or clears a copy's move mark: a note on its disk that a move, unknown to the record, took the data elsewhere (`marks.ts`). */
@@ -304,15 +323,15 @@ export function continued(
 /** Applies `volume adopt`: makes the volume on the node of `target` the home, in place of the copies that `contendersOf` returns. */
 export function adopted(home: Home, target: VolumeCopy, now: number): Home {
   const former = contendersOf(home, target);
-  const own = copyOn(home, target.nodeId);
-  const { state, dataId, isChosen } = own ?? {};
+  const recorded = copyOn(home, target.nodeId);
+  const { state, dataId, isChosen } = recorded ?? {};
   const isHomeAlready = state === 'live' && homesOf(home).length === 1;
   const base = isHomeAlready ? home : superseded(home);
   const dataIdentity = state !== 'missing' && { dataId, isChosen };
   // Adopting a recorded copy overrides all move marks so far. If the record lacks the copy, the user was never shown its mark, so
   // that mark still counts.
-  const withMarksCleared = own
-    ? acknowledged(base, [own, ...former], now)
+  const withMarksCleared = recorded
+    ? acknowledged(base, [recorded, ...former], now)
     : acknowledged(base, former);
   return rehomed(
     withMarksCleared,
@@ -406,14 +425,14 @@ function stagedCopy(home: Home, { to, spare }: VolumeTransfer): VolumeCopy | und
 /** Records that a transfer's first pass has delivered all files. */
 export function firstPassDone(home: Home, transfer: VolumeTransfer): Home {
   const copy = stagedCopy(home, transfer);
-  // a restore that an earlier version has begun has no spare, and its files are out of reach
+  // A restore that an earlier version has begun has no spare. Its files cannot be reached, so its copy does not become `staged`.
   const isReachable = transfer.spare !== undefined || transfer.source.kind === 'move';
   return copy && isReachable ? withCopy(home, { ...copy, state: 'staged' }) : home;
 }
 
 /** Requests the erasure of what a failed transfer has received, unless the volume has got other data meanwhile (rule 4). */
 function discarded(home: Home, { source, facts }: VolumeTransfer, copy: VolumeCopy): VolumeCopy {
-  // an archive or a snapshot is still where it came from
+  // The archive of an import and the snapshot of a restore still exist, so erasing the received data needs no proof.
   if (source.kind !== 'move') return withErasureRequested(copy, 'none');
   const origin = homesOf(home).find(({ nodeId }) => nodeId === source.from);
   const isContinued = origin && (facts?.dataId ?? origin.dataId) === origin.dataId;
@@ -448,7 +467,7 @@ interface Arrival extends Pick<Observation, 'isEmpty'> {
 /**
  * Completes a transfer: the target has the data, and becomes the home in place of the `former` copies.
  * - After a move, the `former` copies become `moved`. After any other transfer, they become `replaced`, and rule 4 applies.
- * - If the transfer used a spare, the spare now holds the target's old files, which are erased or kept (see the end of the function).
+ * - If the transfer used a spare, the spare now holds the target's old files, which are erased or kept (`withDisplacedFiles`).
  */
 export function arrived(
   home: Home,
@@ -462,31 +481,55 @@ export function arrived(
   const settled = kind === 'restore' ? copiesIn(home, 'abandoned') : [];
   const base =
     kind === 'move' ? home : retired(acknowledged(superseded(home), former), settled, 'replaced');
-  // A move passes `isChosen` on. Restored and imported data gets it, except for a deploy's empty import, which only sets the owner.
-  const isEmptyImplicitImport =
-    transfer.source.kind === 'import' && transfer.source.isImplicit && isEmpty;
-  const isChosen =
-    kind === 'move'
-      ? former[0]?.isChosen
-      : (kind !== 'adopt' && !isEmptyImplicitImport) || undefined;
-  const next = rehomed(
+  const withNewHome = rehomed(
     kind === 'import' ? { ...base, seed: undefined } : base,
-    { ...target, isChosen },
+    { ...target, isChosen: isChosenAfter(transfer, former, isEmpty) },
     former,
     kind === 'move' ? 'moved' : 'replaced',
   );
   const staged = transfer.spare === undefined ? undefined : stagedCopy(home, transfer);
-  if (staged === undefined) return next;
-  // The spare now holds the target's former files. They are erased if they are the unchanged source of an earlier move, or empty.
-  // Otherwise they are kept as a `replaced` copy.
-  const { state, bytes, dataId = displaced.dataId } = copyOn(base, transfer.to) ?? {};
-  const spare = { ...staged, bytes, dataId: displaced.dataId, confirmedAt: target.confirmedAt };
-  const isOutdated = state === 'moved' && dataId === displaced.dataId;
-  if (isOutdated) return withCopy(next, withErasureRequested(leftover(spare, 'moved'), 'newer'));
+  if (staged === undefined) return withNewHome;
+  const oldTarget = copyOn(base, transfer.to);
+  const spare = {
+    ...staged,
+    bytes: oldTarget?.bytes,
+    dataId: displaced.dataId,
+    confirmedAt: target.confirmedAt,
+  };
+  return withDisplacedFiles(withNewHome, spare, oldTarget, displaced);
+}
+
+/** Returns the new home's `isChosen`. A move passes it on, and restored or imported data gets it. */
+function isChosenAfter(
+  { source }: VolumeTransfer,
+  former: readonly VolumeCopy[],
+  isEmpty: Observation['isEmpty'],
+): VolumeCopy['isChosen'] {
+  if (source.kind === 'move') return former[0]?.isChosen;
+  if (source.kind === 'adopt') return undefined;
+  // A deploy's empty import only sets the volume's owner.
+  const isEmptyImplicitImport = source.kind === 'import' && source.isImplicit && isEmpty;
+  return isEmptyImplicitImport ? undefined : true;
+}
+
+/**
+ * Records the spare, which holds the target's old files after the exchange. They are erased if they are the unchanged source of an earlier
+ * move, or empty. Otherwise they are kept as a `replaced` copy.
+ * @param oldTarget the target's copy as it was recorded before the exchange
+ */
+function withDisplacedFiles(
+  home: Home,
+  spare: VolumeCopy,
+  oldTarget: VolumeCopy | undefined,
+  displaced: NonNullable<Arrival['displaced']>,
+): Home {
+  const { state, dataId = displaced.dataId } = oldTarget ?? {};
+  const isUnchangedMoveSource = state === 'moved' && dataId === displaced.dataId;
+  if (isUnchangedMoveSource)
+    return withCopy(home, withErasureRequested(leftover(spare, 'moved'), 'newer'));
   const replaced = leftover(spare, 'replaced');
-  return displaced.isEmpty
-    ? withCopy(next, withErasureRequested(replaced, 'none'))
-    : trimmed(withCopy(next, replaced));
+  if (displaced.isEmpty) return withCopy(home, withErasureRequested(replaced, 'none'));
+  return trimmed(withCopy(home, replaced));
 }
 
 /** Limits the spares with files that `--overwrite` has displaced, by erasing the second oldest. The oldest has the original files. */

@@ -16,8 +16,17 @@ import {
   slotNameOf,
   stableName,
 } from './claims.ts';
-import { cleanPath, directoriesIn, directoriesOfMount, directoryName } from './directories.ts';
+import {
+  cleanPath,
+  directoriesIn,
+  directoriesOfMount,
+  directoryName,
+  type ListedDirectory,
+} from './directories.ts';
 import { persistentPathsOf } from './kept-paths.ts';
+
+// Finds which replicas ("slots") mount which local data: named volumes, anonymous volumes that a service keeps across its tasks, and
+// tracked directories, which are the bind-mounted paths in the label `natswarm.directories`.
 
 /** A slot's mount of a local volume. */
 export interface VolumeUse {
@@ -62,22 +71,34 @@ function directoryMountsOf(service: Service): readonly (readonly [string, Mount]
   const mounts = mountsOf(service);
   const targets = new Set(mounts.map(({ Target = '' }) => cleanPath(Target)));
   return mounts.flatMap((mount) =>
-    directoriesOfMount(listed, mount).flatMap(({ path, method }) => {
-      const source = cleanPath(mount.Source ?? '');
-      // The mount's source is the tracked directory, lies inside it (`Subpath` is set), or contains it (`below` is not empty).
-      const Subpath = source.slice(path.length + 1) || undefined;
-      const VolumeOptions = compact({
-        Subpath,
-        Labels: method && { [backupLabels.method]: method },
-      });
-      const below = path.slice(source.length);
-      if (below === '') return [[directoryName(path), { ...mount, VolumeOptions }] as const];
-      // An inner directory appears below the mount's target, unless another mount hides it.
-      const Target = cleanPath(mount.Target + below);
-      const inner = { ...mount, Source: path, Target, VolumeOptions };
-      return targets.has(Target) ? [] : [[directoryName(path), inner] as const];
+    directoriesOfMount(listed, mount).flatMap((directory) => {
+      const directoryMount = mountOfDirectory(directory, mount, targets);
+      return directoryMount ? [[directoryName(directory.path), directoryMount] as const] : [];
     }),
   );
+}
+
+/**
+ * Describes how a bind mount shows one tracked directory in the container. For the directory `/srv/app/data`:
+ * - A mount from `/srv/app/data` stays as it is.
+ * - A mount from `/srv/app/data/db` gets the `Subpath` `db`.
+ * - A mount from `/srv/app` to `/app` becomes a mount from `/srv/app/data` to `/app/data`. If that path is among `targets`, another mount
+ *   hides the directory, and the result is undefined.
+ */
+function mountOfDirectory(
+  { path, method }: ListedDirectory,
+  mount: Mount,
+  targets: ReadonlySet<string>,
+): Mount | undefined {
+  const source = cleanPath(mount.Source ?? '');
+  const VolumeOptions = compact({
+    Subpath: source.slice(path.length + 1) || undefined,
+    Labels: method && { [backupLabels.method]: method },
+  });
+  const pathBelowSource = path.slice(source.length);
+  if (pathBelowSource === '') return { ...mount, VolumeOptions };
+  const Target = cleanPath(mount.Target + pathBelowSource);
+  return targets.has(Target) ? undefined : { ...mount, Source: path, Target, VolumeOptions };
 }
 
 /** Returns mounts for the anonymous volumes that the service's slots keep. Only the tasks' reports reveal the image's `VOLUME` paths. */

@@ -31,9 +31,10 @@ export function awaitedUntil(node: Node | undefined): number {
   if (isRebooting(node) && node?.spec.Availability === 'drain') return Number.POSITIVE_INFINITY;
   if (node === undefined || node.status.state === 'ready' || node.spec.Availability === 'drain')
     return 0;
-  // a node that is not down yet becomes ready or down soon
+  // A node that is neither ready nor down soon becomes one of the two, so the task waits for that.
   if (!isDown(node)) return Number.POSITIVE_INFINITY;
-  return Math.max(expectedUntil(node), (node.outages?.at(-1)?.at ?? 0) + limits.outageGraceMs);
+  const lastOutageAt = node.outages?.at(-1)?.at ?? 0;
+  return Math.max(expectedUntil(node), lastOutageAt + limits.outageGraceMs);
 }
 
 /** Reports whether replicas use separate copies of the volume on several nodes. */
@@ -61,7 +62,8 @@ export function adoptionAdvice(
   const [namesake, other] = namesakesOf(view, place);
   if (namesake === undefined) return '';
   // With several candidates, the user fills in NODE. While the old node is listed, the hostname is ambiguous, so the ID is used.
-  const node = other ? 'NODE' : view.node(place.nodeId) ? namesake.id : place.hostname;
+  const onlyCandidate = view.node(place.nodeId) ? namesake.id : place.hostname;
+  const node = other ? 'NODE' : onlyCandidate;
   return `if it has joined again with its data, run "natswarm volume adopt ${shellWord(name)} --node ${shellWord(node)}". Otherwise `;
 }
 
@@ -97,7 +99,8 @@ function hostnameAdvice(view: View, { borrowed, description }: Node): string {
  * @param refusal the scheduler's reason for rejecting the node, if that is active
  */
 export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: string): string {
-  const [node, name] = [view.node(copy.nodeId), volumeDisplayName(id)];
+  const node = view.node(copy.nodeId);
+  const name = volumeDisplayName(id);
   const where = `volume ${name} is on node ${hostOfCopy(view, copy)}`;
   const replace = replacementAdvice(view, id, copy);
   const move = hasHomeEverywhere(view, id) ? '' : `, or ${moveCopyAdvice(view, id, copy)}`;
@@ -106,8 +109,10 @@ export function homeProblem(view: View, id: string, copy: VolumeCopy, refusal?: 
   if (copy.state === 'missing')
     return `volume ${name} is missing on its node ${hostOfCopy(view, copy)}: ${replace}`;
   if (isOutdated(node)) return `${where}, which ${needsUpgrade}`;
-  if (node.status.state !== 'ready')
-    return `${where}, which is down: ${rejoinAdvice(view, id, copy)}bring it back, ${canRefill(view, id) ? 'or ' : ''}${replace}`;
+  if (node.status.state !== 'ready') {
+    const conjunction = canRefill(view, id) ? 'or ' : '';
+    return `${where}, which is down: ${rejoinAdvice(view, id, copy)}bring it back, ${conjunction}${replace}`;
+  }
   const { Availability } = node.spec;
   if (Availability === 'active')
     return `${where}, which does not fit (${refusal}): ${hostnameAdvice(view, node)}change the service${move}`;
@@ -171,22 +176,23 @@ function continuationAdvice(
  * @param lost the home to replace, if the volume may have several
  */
 export function replacementAdvice(view: View, id: string, lost?: VolumeCopy): string {
-  const [home, name] = [view.get('home', id), volumeDisplayName(id)];
+  const home = view.get('home', id);
+  const name = volumeDisplayName(id);
   const outdated = homesOf(home).find(isOutdatedCopy);
   if (outdated) return `choose its data: ${outdatedProblem(view, id, outdated)}`;
   const copy = home?.copies.findLast((one) => isAdoptable(one) && isNodeUp(view, one.nodeId));
-  const adopt = copy
+  const adoptOlderCopy = copy
     ? `use an older copy with "natswarm volume adopt ${shellWord(name)} --node ${shellWord(hostOfCopy(view, copy))}", `
     : '';
   // A volume that is excluded from backups, and never had one, cannot be restored.
   const verb = home?.isExcluded && home.lastBackupAt === undefined ? 'import' : 'restore';
   if (canRefill(view, id))
-    return `${refillAdvice(id)}. Only if it cannot, ${adopt}${adopt && 'or '}run "natswarm volume ${verb} ${shellWord(name)} --to NODE"`;
+    return `${refillAdvice(id)}. Only if it cannot, ${adoptOlderCopy}${adoptOlderCopy && 'or '}run "natswarm volume ${verb} ${shellWord(name)} --to NODE"`;
   const releaseIntro = homesOf(home).some(({ isOnNetwork }) => isOnNetwork)
     ? 'stop its containers and continue on another node, with the same files on the network file system, by running'
     : 'start empty with';
   const nodeFlag = lost ? nodeFlagFor(view, id, lost) : '';
   const continuation = home && continuationAdvice(view, home, lost);
-  const first = continuation ? `${continuation}. Only if that data is lost, ` : adopt;
-  return `${first}run "natswarm volume ${verb} ${shellWord(name)} --to NODE", or ${releaseIntro} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
+  const bestOption = continuation ? `${continuation}. Only if that data is lost, ` : adoptOlderCopy;
+  return `${bestOption}run "natswarm volume ${verb} ${shellWord(name)} --to NODE", or ${releaseIntro} "natswarm volume release ${shellWord(name)}${nodeFlag}"`;
 }

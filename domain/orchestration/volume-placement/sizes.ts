@@ -41,14 +41,22 @@ export function planMeasurement(
   const live = copiesIn(home, 'live');
   if (live.length > 0 && live.every((copy) => reportOf(copy)?.size === 'shared'))
     return [putHome(shared(home))];
-  const next = withBlanks(view, withReports(view, home, reportOf, now), reportOf, now);
+  const updated = withBlanks(view, withReports(view, home, reportOf, now), reportOf, now);
   const ageMs = now - home.meta.updatedAt;
-  if (next.copies.length > 0 || ageMs <= limits.emptyHomeRetentionMs)
-    return next === home ? [] : [putHome(next)];
+  const isStillKept = updated.copies.length > 0 || ageMs <= limits.emptyHomeRetentionMs;
+  if (isStillKept) return updated === home ? [] : [putHome(updated)];
+  return planExpiry(view, home, updated, ageMs);
+}
+
+/**
+ * Deletes a record that has long been without copies, or reduces it to a tombstone.
+ * @param updated the stored record `home` with the latest reports applied
+ */
+function planExpiry(view: View, home: VolumeHome, updated: Home, ageMs: number): readonly Change[] {
   const removal: readonly Change[] = [{ op: 'delete', kind: 'home', id: home.id }];
   // A record with `wasDeleted` stays longer, as a tombstone that warns the volume's next user. Tombstones go when half of the record
   // limit is used, so that they do not keep new volumes from being tracked.
-  if (!next.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
+  if (!updated.wasDeleted || view.count('home') > limits.volumeHomesMax / 2) return removal;
   // A tombstone drops all other fields, or the results of the volume's backups and verifications would still be reported.
   const tombstone: Home = { id: home.id, copies: [], wasDeleted: true };
   if (!sameData(recordOf(home), tombstone)) return [putHome(tombstone)];
@@ -83,8 +91,9 @@ function withReport(
     return withMark(view, withObservation(home, copy, report, now), copy, report);
   // The copy is gone from its disk, or there is no report. Without a report, the copy is given up only if its node was removed. The home
   // of a named volume is never given up without a report.
-  const isRemoved = !view.node(copy.nodeId) && (!isHome(copy) || home.anonymousOf !== undefined);
-  if (report === undefined && !isRemoved) return home;
+  const isNamedHome = isHome(copy) && home.anonymousOf === undefined;
+  const isGoneWithNode = !view.node(copy.nodeId) && !isNamedHome;
+  if (report === undefined && !isGoneWithNode) return home;
   if (!isNeeded(view, home, copy)) return deleted(home, copy);
   return report && copy.confirmedAt !== undefined ? vanished(home, copy) : home;
 }
@@ -103,10 +112,11 @@ function withMark(
     return acknowledged(home, [], homesOf(home)[0]?.confirmedAt);
   // A later move of another home of this volume does not make an outdated copy current.
   const wasOutdated = isHome(copy) && copy.mark !== undefined;
-  const mark =
-    wasOutdated || isUnknownMove(report.mark, lastMoveOf(home)) ? report.mark : undefined;
-  const task = mark && isHome(copy) ? continuingTask(view, home, copy, mark) : undefined;
-  if (!mark || !task) return marked(home, copy, mark);
+  const isOutdated = wasOutdated || isUnknownMove(report.mark, lastMoveOf(home));
+  const mark = isOutdated ? report.mark : undefined;
+  if (!mark || !isHome(copy)) return marked(home, copy, mark);
+  const task = continuingTask(view, home, copy, mark);
+  if (!task) return marked(home, copy, mark);
   // A task has written to the outdated copy since the move, so it stays in use, and the move's target counts as abandoned.
   const target =
     view.node(mark.nodeId) && (copyOn(home, mark.nodeId) ?? newCopy(view, mark.nodeId, 'found'));
@@ -125,15 +135,24 @@ function isAbsent(
   now: number,
 ): boolean {
   if (size === 'missing') return true;
-  const isSame = copy.dataId === undefined ? copy.state !== 'missing' : copy.dataId === dataId;
+  if (!isHome(copy)) return false;
+  const wasMissing = copy.state === 'missing';
+  // Without a recorded data ID, the volume counts as the same unless it has been missing in between.
+  const hasSameData = copy.dataId === undefined ? !wasMissing : copy.dataId === dataId;
+  // If the node could not inspect the files, a volume that has reappeared is assumed to be empty.
+  const seemsEmpty = isEmpty ?? wasMissing;
+  if (hasSameData || !seemsEmpty) return false;
   // An empty volume of the same name has taken the place of the recorded one.
-  const isStandIn = isHome(copy) && !isSame && (isEmpty ?? copy.state === 'missing');
-  const hasAccepted = ({ spec, status, runningAt = 0, localVolumes = [] }: Task): boolean => {
-    const expected = localVolumes.find(({ name }) => name === id);
-    if (expected === undefined || backupPlanOf(spec)) return false;
-    return status.state === 'running' || (!expected.isRequired && now - runningAt < justStartedMs);
-  };
-  return isStandIn && ![...view.tasksOfNode(copy.nodeId)].some(hasAccepted);
+  return ![...view.tasksOfNode(copy.nodeId)].some((task) => hasAcceptedVolume(task, id, now));
+}
+
+/** Reports whether a task has accepted the volume as it is now: the task runs on it, or has just started and does not require its data. */
+function hasAcceptedVolume(task: Task, volume: string, now: number): boolean {
+  const { spec, status, runningAt = 0, localVolumes = [] } = task;
+  const expected = localVolumes.find(({ name }) => name === volume);
+  if (expected === undefined || backupPlanOf(spec)) return false;
+  if (status.state === 'running') return true;
+  return !expected.isRequired && now - runningAt < justStartedMs;
 }
 
 /** Reports whether a copy must stay in the record although it is gone from the disk, because replicas or `moved` copies rely on it. */

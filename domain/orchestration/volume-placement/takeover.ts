@@ -12,10 +12,14 @@ import { volumePolicyOf } from './claims.ts';
  * 1. It prefers the node of the task that has them, its donor, and waits for that node as under the policy `prefer`.
  * 2. The donor stays in the task history until a successor has run on its node.
  *
- * At data paths, nodes report such volumes, and the slot's records place its tasks. Those need only the second rule.
+ * If such a volume is at a path that is known to hold data, the node reports it, and a volume record then places the slot's tasks. In that
+ * case, only the second rule is needed.
+ *
+ * A "slot" is one replica of a service. In a task's status, `container.volumes` has the paths of the anonymous volumes with stable names,
+ * and `container.unnamedVolumes` has the paths of those with the engine's names.
  */
 
-// `container.volumes` has the paths of a task's anonymous volumes with stable names, and `unnamedVolumes` those with the engine's names.
+/** Reports whether the task's container has started at some time. */
 const hasRun = ({ runningAt, status }: Task): boolean =>
   runningAt !== undefined ||
   status.state === 'running' ||
@@ -51,11 +55,13 @@ export const isDonor = (view: View, task: Task): boolean =>
 /** Returns the donors of a service, by slot. Only the last task that ran in a slot has its current data. */
 export function donorsOf(view: View, serviceId: string): ReadonlyMap<number, Task> {
   if (!followsAnonymous(view, serviceId)) return new Map();
-  const last = new Map<number, Task>();
-  for (const task of view.tasksOfService(serviceId))
-    if (hasRun(task) && task.meta.createdAt >= (last.get(task.slot)?.meta.createdAt ?? 0))
-      last.set(task.slot, task);
-  return new Map([...last].filter(([, task]) => mayHaveUnnamedVolumes(task)));
+  const lastRunBySlot = new Map<number, Task>();
+  for (const task of view.tasksOfService(serviceId)) {
+    if (!hasRun(task)) continue;
+    const newestSoFar = lastRunBySlot.get(task.slot)?.meta.createdAt ?? 0;
+    if (task.meta.createdAt >= newestSoFar) lastRunBySlot.set(task.slot, task);
+  }
+  return new Map([...lastRunBySlot].filter(([, task]) => mayHaveUnnamedVolumes(task)));
 }
 
 /**
@@ -75,6 +81,7 @@ export function retainedDonor(
   if (donor === undefined || view.node(donor.nodeId) === undefined) return undefined;
   const successors = tasks.slice(tasks.indexOf(donor) + 1).filter(hasRun);
   const isTakenOver = successors.some(({ nodeId }) => nodeId === donor.nodeId);
+  // A successor that has run without reporting anonymous volumes shows that there is nothing to take over.
   const hasNoVolumes = successors.some(({ status }) => status.container?.volumes === undefined);
   return isTakenOver || hasNoVolumes ? undefined : donor;
 }
