@@ -10,7 +10,7 @@ import {
   type ServiceEndpoint,
 } from '../../model/network.ts';
 import { isJob } from '../../model/mode.ts';
-import type { Service, Task, TaskStatus } from '../../model/objects.ts';
+import type { Node, Service, Task, TaskStatus } from '../../model/objects.ts';
 import { isMeshPort, needsPublishedPort, portKey } from '../../model/ports.ts';
 import { type Reason, ReasonCounts, reasonText } from '../../model/reason.ts';
 import type { PortConfig } from '../../model/spec.ts';
@@ -74,13 +74,27 @@ const isBlocker = (found: PortConfig | Blocker): found is Blocker =>
 const rangesText = (ranges: readonly AddressRange[]): string =>
   ranges.map(({ subnet, range = subnet }) => range).join(' and ');
 
+/** Builds a node's `mesh` field. A node without a number has none, and a node without an ingress address has only its number. */
+function meshEntryOf(index: number | undefined, address: number | undefined): Node['mesh'] {
+  if (index === undefined) return undefined;
+  return address === undefined ? { index } : { index, address: ipv4Text(address) };
+}
+
 /** Returns the ingress network's address pool, or undefined if there is no ingress network. */
 export const ingressPool = ({
   ingress = '',
   addresses,
 }: AllocationTables): UniqueNumbers | undefined => addresses.get(ingress);
 
-/** One allocation pass. Its allocations take effect at once within the pass, and elsewhere once they are committed to the log. */
+/**
+ * One allocation pass. The allocator calls `allocate` for each waiting object, and then commits `changes`:
+ * - A node gets its number in the routing mesh, and an address on the ingress network.
+ * - A service gets its virtual IPs and published ports.
+ * - A task gets an address on each of its networks.
+ *
+ * The shared tables show an allocation only once it is committed. Until then, the pass's own fields remember it, so that the pass does not
+ * allocate a value twice. A "blocker" is the reason why a value cannot be allocated now.
+ */
 export class AllocationPass {
   readonly changes: Change[] = [];
   readonly #view: View;
@@ -95,9 +109,9 @@ export class AllocationPass {
   /** The IDs of the services and jobs that a release or another service waits for, computed on first use. */
   #awaitedIds: ReadonlySet<string> | undefined;
   /** By job: whether it has a task with addresses. */
-  readonly #hasTask = new Map<string, boolean>();
+  readonly #jobHasAllocatedTask = new Map<string, boolean>();
   /** The published ports that this pass has allocated, such as `tcp/30000`. */
-  readonly #ports = new Set<string>();
+  readonly #allocatedPorts = new Set<string>();
   /** Services that lack some of their allocations. */
   readonly #serviceBlockers = new Map<string, Blocker>();
   readonly #reasons = new ReasonCounts();
@@ -142,10 +156,7 @@ export class AllocationPass {
     const index = node.mesh?.index ?? this.#draw(meshIndexes);
     const address = pool && index !== undefined ? this.#draw(pool) : undefined;
     if (pool && address === undefined) this.#countReason({ kind: 'ingress-full' });
-    const mesh =
-      index === undefined
-        ? undefined
-        : { index, ...(address !== undefined && { address: ipv4Text(address) }) };
+    const mesh = meshEntryOf(index, address);
     if (!sameData(mesh, node.mesh)) this.changes.push(patchNode(id, { mesh }));
   }
 
@@ -167,14 +178,15 @@ export class AllocationPass {
     const networks = networksOfService(service, this.#tables);
     const virtualIps = networks.flatMap((id) => {
       const existing = existingIps.find(({ networkId }) => networkId === id);
-      const blocker = existing === undefined ? this.#addressBlocker(id) : undefined;
-      if (blocker === undefined) return existing ?? this.#addressOn(id);
+      if (existing !== undefined) return existing;
+      const blocker = this.#addressBlocker(id);
+      if (blocker === undefined) return this.#takeAddress(id);
       blockers.push(blocker);
       return [];
     });
     if (virtualIps.length === 0) return undefined;
     const ports = publishedPorts(service).flatMap((port) => {
-      const published = isMeshPort(port) ? this.#publish(port, service.id) : port;
+      const published = isMeshPort(port) ? this.#takePort(port, service.id) : port;
       if (!isBlocker(published)) return published;
       blockers.push(published);
       return [];
@@ -183,11 +195,11 @@ export class AllocationPass {
   }
 
   /** Reserves the port for this pass and returns it, or returns why it is unavailable. A port without a number gets a free number. */
-  #publish(port: PortConfig, serviceId: string): PortConfig | Blocker {
+  #takePort(port: PortConfig, serviceId: string): PortConfig | Blocker {
     if (needsPublishedPort(port)) return this.#choosePort(port);
     const blocker = this.#portBlocker(portKey(port), serviceId);
     if (blocker !== undefined) return blocker;
-    this.#ports.add(portKey(port));
+    this.#allocatedPorts.add(portKey(port));
     return port;
   }
 
@@ -199,8 +211,9 @@ export class AllocationPass {
       const chosen = { ...port, PublishedPort };
       const key = portKey(chosen);
       const [owner] = this.#view.where('service', 'port', key);
-      if (owner !== undefined || this.#ports.has(key) || this.#tables.heldPorts.has(key)) continue;
-      this.#ports.add(key);
+      if (owner !== undefined || this.#allocatedPorts.has(key) || this.#tables.heldPorts.has(key))
+        continue;
+      this.#allocatedPorts.add(key);
       return chosen;
     }
     return { kind: 'ports-taken', protocol: port.Protocol, ...chosenPorts };
@@ -211,14 +224,15 @@ export class AllocationPass {
    * need a port that another service has taken since.
    */
   #portBlocker(key: string, serviceId: string): Blocker | undefined {
-    if (this.#ports.has(key)) return soon;
+    if (this.#allocatedPorts.has(key)) return soon;
     const isSamePort = (port: PortConfig): boolean => isMeshPort(port) && portKey(port) === key;
     // If the other service holds the port but its spec no longer has it, its own allocation is about to release it.
-    for (const other of this.#view.where('service', 'port', key))
-      if (other.id !== serviceId && other.endpoint?.ports.some(isSamePort) === true)
-        return publishedPorts(other).some(isSamePort)
-          ? { kind: 'port-taken', port: key, service: other.spec.Name }
-          : soon;
+    for (const other of this.#view.where('service', 'port', key)) {
+      const holdsPort = other.id !== serviceId && other.endpoint?.ports.some(isSamePort) === true;
+      if (!holdsPort) continue;
+      const keepsPort = publishedPorts(other).some(isSamePort);
+      return keepsPort ? { kind: 'port-taken', port: key, service: other.spec.Name } : soon;
+    }
     return undefined;
   }
 
@@ -230,34 +244,34 @@ export class AllocationPass {
     const task = this.#view.task(id);
     if (task?.status.state !== 'new' || !isWanted(task.desired)) return;
     const networks = networksOfTask(task, this.#tables);
-    const ofPlugins = pluginNetworksOf(task, this.#tables);
+    const pluginNetworks = pluginNetworksOf(task, this.#tables);
     const wanted = new Map(task.spec.Networks?.map(({ Target, Address }) => [Target, Address]));
-    const all = [...networks, ...ofPlugins];
+    const allNetworks = [...networks, ...pluginNetworks];
     // Only the tasks of jobs have a `run`, and only their addresses count toward the jobs' share.
-    const jobNetworks = task.run === undefined ? [] : all;
+    const jobNetworks = task.run === undefined ? [] : allNetworks;
     const [blocker] = [
       this.#serviceBlockers.get(task.serviceId),
-      ...all.map((id) => this.#addressBlocker(id, wanted.get(id))),
+      ...allNetworks.map((id) => this.#addressBlocker(id, wanted.get(id))),
       ...jobNetworks.map((id) => (wanted.get(id) ? undefined : this.#jobShareBlocker(id, task))),
     ].filter((each) => each !== undefined);
-    if (blocker !== undefined) return this.#explain(task, blocker);
+    if (blocker !== undefined) return this.#recordBlocker(task, blocker);
     for (const id of jobNetworks) addTo(this.#heldByJobs, id, 1);
-    if (jobNetworks.length > 0) this.#hasTask.set(task.serviceId, true);
-    const addresses = networks.map((id) => this.#addressOn(id, wanted.get(id)));
-    const pluginAddresses = ofPlugins.map((id) =>
-      this.#withIpv6(this.#addressOn(id, wanted.get(id))),
+    if (jobNetworks.length > 0) this.#jobHasAllocatedTask.set(task.serviceId, true);
+    const addresses = networks.map((id) => this.#takeAddress(id, wanted.get(id)));
+    const pluginAddresses = pluginNetworks.map((id) =>
+      this.#withIpv6(this.#takeAddress(id, wanted.get(id))),
     );
     const status: TaskStatus = {
       state: 'pending',
       at: this.#now,
       message: 'pending task scheduling',
     };
-    const fields = { addresses, status, ...(ofPlugins.length > 0 && { pluginAddresses }) };
+    const fields = { addresses, status, ...(pluginNetworks.length > 0 && { pluginAddresses }) };
     this.changes.push({ op: 'patch', kind: 'task', id, fields });
   }
 
   /** Records why the task cannot be allocated in its status, unless the status already has that reason. */
-  #explain({ id, status }: Task, blocker: Blocker): void {
+  #recordBlocker({ id, status }: Task, blocker: Blocker): void {
     this.#countReason(blocker);
     if (blocker === soon) return;
     const err = reasonText(blocker);
@@ -296,9 +310,11 @@ export class AllocationPass {
    */
   #jobShareBlocker(networkId: string, { serviceId }: Task): Blocker | undefined {
     const pool = this.#tables.addresses.get(networkId);
-    const held = this.#heldByJobs.get(networkId) ?? 0;
-    if (pool === undefined || held === 0) return undefined;
-    if (held + 1 <= jobsShare * (held + pool.freeCount(this.#drawnFrom(pool)))) return undefined;
+    const heldByJobs = this.#heldByJobs.get(networkId) ?? 0;
+    if (pool === undefined || heldByJobs === 0) return undefined;
+    const notHeldByServices = heldByJobs + pool.freeCount(this.#drawnFrom(pool));
+    const staysWithinShare = heldByJobs + 1 <= jobsShare * notHeldByServices;
+    if (staysWithinShare) return undefined;
     const hasServices = this.#hasServices.getOrInsertComputed(networkId, () =>
       [...this.#view.where('service', 'network', networkId)].some((one) => !isJob(one)),
     );
@@ -315,16 +331,17 @@ export class AllocationPass {
   #mayExceedShare(jobId: string): boolean {
     // Jobs that were dispatched from a template are the queue, and get no exception.
     if (this.#view.service(jobId)?.dispatch !== undefined) return false;
-    if (!(this.#awaitedIds ??= awaitedServiceIds(this.#view)).has(jobId)) return false;
+    this.#awaitedIds ??= awaitedServiceIds(this.#view);
+    if (!this.#awaitedIds.has(jobId)) return false;
     const isAllocated = ({ desired, status: { state } }: Task): boolean =>
       isWanted(desired) && state !== 'new' && !isTerminal(state);
-    return !this.#hasTask.getOrInsertComputed(jobId, () =>
+    return !this.#jobHasAllocatedTask.getOrInsertComputed(jobId, () =>
       [...this.#view.tasksOfService(jobId)].some(isAllocated),
     );
   }
 
   /** Allocates an address on a network that has a free one. */
-  #addressOn(networkId: string, wanted?: string): NetworkAddress {
+  #takeAddress(networkId: string, wanted?: string): NetworkAddress {
     const pool = this.#tables.addresses.get(networkId);
     if (pool !== undefined && wanted !== undefined) {
       this.#drawnFrom(pool).add(ipv4Number(wanted) ?? NaN);

@@ -31,6 +31,15 @@ export interface AllocatorPass {
   readonly reasons: readonly Reason[];
 }
 
+/** The tables as the allocator maintains them. A pass gets the read-only type. */
+interface WritableTables extends AllocationTables {
+  readonly addresses: Map<string, UniqueNumbers>;
+  readonly heldByJobs: Map<string, number>;
+  readonly locals: Set<string>;
+  ingress: string | undefined;
+  heldPorts: ReadonlySet<string>;
+}
+
 const noAddresses: readonly NetworkAddress[] = [];
 /** Returns the addresses that a task holds. They are free again as soon as it has ended. */
 function heldByTask(task: Task | undefined): readonly NetworkAddress[] {
@@ -48,11 +57,7 @@ const heldByService = (service: Service | undefined): readonly NetworkAddress[] 
  * objects, and costs O(waiting objects). Each `#see…` method updates the tables for one change, and returns whether a pass may now succeed.
  */
 export class Allocator {
-  readonly #tables: { -readonly [K in keyof AllocationTables]: AllocationTables[K] } & {
-    readonly addresses: Map<string, UniqueNumbers>;
-    readonly heldByJobs: Map<string, number>;
-    readonly locals: Set<string>;
-  } = {
+  readonly #tables: WritableTables = {
     addresses: new Map(),
     heldByJobs: new Map(),
     meshIndexes: new NumberPool({ first: 1, last: limits.meshNodesMax }),
@@ -76,7 +81,7 @@ export class Allocator {
     for (const service of view.list('service')) this.#seeService(service.id, undefined, service);
     for (const task of view.list('task')) {
       this.#seeTask(task.id, undefined, task);
-      // oldest first, so that the most recently used values are reused last
+      // Tasks are listed oldest first, so each pool continues after its newest address, and reuses recent addresses last.
       for (const { networkId, address } of task.addresses ?? noAddresses)
         this.#tables.addresses.get(networkId)?.skip(numberOf(address));
     }
@@ -85,9 +90,11 @@ export class Allocator {
   /** Applies one transaction of the log. Returns whether a pass is due. */
   observe(applied: readonly Applied[]): boolean {
     let isRelevant = false;
-    // `#see` comes first, so that it runs for every change. A job that others begin to wait for may exceed the jobs' share of addresses.
-    for (const change of applied)
-      isRelevant = this.#see(change) || mayAwaitMore(change) || isRelevant;
+    for (const change of applied) {
+      const mayUnblock = this.#see(change);
+      // A job that others begin to wait for may exceed the jobs' share of addresses, so that may unblock a task too.
+      if (mayUnblock || mayAwaitMore(change)) isRelevant = true;
+    }
     return isRelevant && Object.values(this.#waiting).some(({ size }) => size > 0);
   }
 
@@ -153,7 +160,8 @@ export class Allocator {
   }
 
   #seeTask(id: string, before: Task | undefined, after: Task | undefined): boolean {
-    const [had, has] = [heldByTask(before), heldByTask(after)];
+    const had = heldByTask(before);
+    const has = heldByTask(after);
     const isFreed = this.#updatePools(had, has);
     const isOfJob = (after ?? before)?.run !== undefined;
     if (isOfJob) {
@@ -161,19 +169,20 @@ export class Allocator {
       for (const { networkId } of has) addTo(this.#tables.heldByJobs, networkId, 1);
     }
     const waits = after?.status.state === 'new' && isWanted(after.desired);
-    return this.#setWaiting(isOfJob ? 'job task' : 'task', id, waits) || isFreed;
+    this.#setWaiting(isOfJob ? 'job task' : 'task', id, waits);
+    return waits || isFreed;
   }
 
   #seeService(id: string, before: Service | undefined, after: Service | undefined): boolean {
     const isFreed = this.#updatePools(heldByService(before), heldByService(after));
-    if (before?.endpoint !== after?.endpoint)
+    // Ports need no table, since the store has an index of them. Only the place where the next search begins is kept.
+    const hasEndpointChanged = before?.endpoint !== after?.endpoint;
+    if (hasEndpointChanged)
       for (const port of after?.endpoint?.ports ?? [])
         if (isChosenPort(port)) this.#tables.lastPort = port.PublishedPort ?? 0;
     const waits = after !== undefined && !this.#isAllocated(after);
-    // ports need no table, since the store has an index of them
-    return (
-      this.#setWaiting('service', id, waits) || isFreed || before?.endpoint !== after?.endpoint
-    );
+    this.#setWaiting('service', id, waits);
+    return waits || isFreed || hasEndpointChanged;
   }
 
   /** Reports whether the service has all its allocations. An unreadable service counts as waiting, so that a pass reports the error. */
@@ -188,14 +197,16 @@ export class Allocator {
   #seeNode(id: string, before: Node | undefined, after: Node | undefined): boolean {
     if (after === undefined) this.#nodes.delete(id);
     else this.#nodes.set(id, after);
-    const isMoved = before?.mesh !== after?.mesh;
-    if (isMoved) {
+    const hasMeshEntryChanged = before?.mesh !== after?.mesh;
+    if (hasMeshEntryChanged) {
       const { meshIndexes } = this.#tables;
       this.#updatePools(this.#heldByNode(before), this.#heldByNode(after));
       if (before?.mesh !== undefined) meshIndexes.giveBack(before.mesh.index);
       if (after?.mesh !== undefined) meshIndexes.take(after.mesh.index);
     }
-    return this.#setWaiting('node', id, after !== undefined && !this.#isPlaced(after)) || isMoved;
+    const waits = after !== undefined && !this.#isPlaced(after);
+    this.#setWaiting('node', id, waits);
+    return waits || hasMeshEntryChanged;
   }
 
   #heldByNode(node: Node | undefined): readonly NetworkAddress[] {
@@ -238,10 +249,9 @@ export class Allocator {
     return freed.length > 0;
   }
 
-  #setWaiting(kind: AllocationKind, id: string, waits: boolean): boolean {
+  #setWaiting(kind: AllocationKind, id: string, waits: boolean): void {
     if (waits) this.#waiting[kind].add(id);
     else this.#waiting[kind].delete(id);
-    return waits;
   }
 }
 
@@ -254,11 +264,12 @@ const numberOf = (address: string): number => ipv4Number(address) ?? Number.NaN;
 /** Returns a network's address pool. It excludes the network, broadcast and gateway addresses, and those that the user has reserved. */
 function poolOf(network: Network): UniqueNumbers {
   const ranges = addressRanges(network);
-  const others = network.spec.IPAM.Config.flatMap(({ AuxiliaryAddresses = {} }) =>
+  const auxiliary = network.spec.IPAM.Config.flatMap(({ AuxiliaryAddresses = {} }) =>
     Object.values(AuxiliaryAddresses),
   );
-  const ofIpv6 = ranges.map(({ ipv6 }) => ipv6?.gateway);
-  const reserved = [...others, ...ofIpv6].map((address = '') =>
+  const ipv6Gateways = ranges.map(({ ipv6 }) => ipv6?.gateway);
+  // Only IPv4 addresses are allocated, so a reserved IPv6 address excludes the IPv4 address that corresponds to it.
+  const reserved = [...auxiliary, ...ipv6Gateways].map((address = '') =>
     numberOf(address.includes(':') ? (ipv4Of(ranges, address) ?? '') : address),
   );
   const pools = ranges.map(({ subnet: cidr, range = '', gateway }) => {

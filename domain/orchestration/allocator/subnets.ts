@@ -27,9 +27,15 @@ import type { View } from '../../store/view.ts';
 import { isTerminal } from '../../common/task-state.ts';
 import { ipv6For } from './ipv6-subnets.ts';
 
-/** Addresses that new networks must not use, and their owner. */
+// Chooses the IPv4 subnets and VXLAN identifiers (VNIs) of a new network. The entry point is `overlayFor`.
+//
+// A requested subnet must not overlap another network, a node's address, or an address that a task still has. Without a request, the
+// subnet comes from the swarm's address pools. Users' networks are taken from the start of the pools. The ingress network and the HTTPS
+// proxy's network are larger, and are taken from the end.
+
+/** Addresses that new networks must not use, and their owner, such as `network web`. */
 interface Taken extends Range {
-  readonly by: string;
+  readonly owner: string;
 }
 
 /** VXLAN network identifiers: Swarm's first one for the ingress network, and the rest of the 24 bits. */
@@ -56,16 +62,17 @@ export function overlayFor(
   use: SubnetPurpose = spec.Ingress ? 'ingress' : 'user',
 ): OverlayConfig {
   const all = spec.IPAM.Config;
-  const [ofIpv4, ofIpv6] = [all.filter((config) => !isIpv6(config)), all.filter(isIpv6)];
+  const ipv4Configs = all.filter((config) => !isIpv6(config));
+  const ipv6Configs = all.filter(isIpv6);
   const taken = [...takenRanges(view)];
   const ownIpv6Blocks: IpBlock[] = [];
   const subnets = vnisFor(view, spec, subnetCount(all)).map((vni, i): SubnetConfig => {
-    const config = ofIpv4[i] ?? {};
+    const config = ipv4Configs[i] ?? {};
     const block = requestedSubnet(config.Subnet, taken) ?? chosenSubnet(view, use, taken);
-    taken.push({ ...block, by: 'the same network' });
+    taken.push({ ...block, owner: 'the same network' });
     const subnet = subnetWith(block, config, vni);
     return spec.EnableIPv6 === true
-      ? { ...subnet, ipv6: ipv6For(view, subnet.subnet, ofIpv6[i], ownIpv6Blocks) }
+      ? { ...subnet, ipv6: ipv6For(view, subnet.subnet, ipv6Configs[i], ownIpv6Blocks) }
       : subnet;
   });
   const [first, ...more] = subnets as [SubnetConfig, ...SubnetConfig[]];
@@ -78,16 +85,18 @@ export const rangesFor = (view: View, spec: NetworkSpec): readonly AddressRange[
     compact({ subnet, gateway, range, ipv6 }),
   );
 
+/** Returns the subnet that the user has requested, or undefined if there is none. Throws a Fault if it is in use. */
 function requestedSubnet(cidr = '', taken: readonly Taken[]): Range | undefined {
   const subnet = ipv4Block(cidr);
   if (subnet !== undefined) requireFree(subnet, taken);
   return subnet;
 }
 
+/** Builds a subnet's configuration. The default gateway is the first address that the user has not reserved. */
 function subnetWith(subnet: Range, config: IpamConfig, vni: number): SubnetConfig {
-  const others = new Set(Object.values(config.AuxiliaryAddresses ?? {}));
+  const auxiliary = new Set(Object.values(config.AuxiliaryAddresses ?? {}));
   let gateway = subnet.first + 1;
-  while (others.has(ipv4Text(gateway))) gateway += 1;
+  while (auxiliary.has(ipv4Text(gateway))) gateway += 1;
   return {
     vni,
     subnet: cidrText(subnet),
@@ -99,12 +108,12 @@ function subnetWith(subnet: Range, config: IpamConfig, vni: number): SubnetConfi
 /** Returns the IPv4 ranges in use, sorted by first address. Containers of a removed network keep their addresses until they stop. */
 function takenRanges(view: View): readonly Taken[] {
   const taken: Taken[] = [];
-  const add = (range: Range | undefined, by: string): void => {
-    if (range !== undefined) taken.push({ ...range, by });
+  const add = (range: Range | undefined, owner: string): void => {
+    if (range !== undefined) taken.push({ ...range, owner });
   };
-  const addOne = (address: string | undefined, by: string): void => {
+  const addOne = (address: string | undefined, owner: string): void => {
     const number = address === undefined ? undefined : ipv4Number(address);
-    if (number !== undefined) add({ first: number, last: number }, by);
+    if (number !== undefined) add({ first: number, last: number }, owner);
   };
   for (const network of view.list('network'))
     for (const { subnet } of addressRanges(network))
@@ -150,7 +159,7 @@ function requireFree(subnet: Range, taken: readonly Taken[]): void {
   const what = sizeOf(other) > 1 ? cidrText(other) : ipv4Text(other.first);
   throw new Fault(
     'InvalidArgument',
-    `invalid pool request: Pool overlaps with other one on this address space: ${cidrText(subnet)} with ${what} of ${other.by}`,
+    `invalid pool request: Pool overlaps with other one on this address space: ${cidrText(subnet)} with ${what} of ${other.owner}`,
   );
 }
 
@@ -162,14 +171,13 @@ function freeSubnet(
 ): Range | undefined {
   const pools = (cluster?.defaultAddrPool ?? []).flatMap((cidr) => ipv4Block(cidr) ?? []);
   const size = 2 ** (32 - Math.min(prefixLengthMax, cluster?.subnetSize ?? 0));
-  const [first, ...others] = pools;
-  if (first === undefined) return undefined;
-  // the first subnet is used last, since in Swarm it belongs to the ingress network
-  const places = [{ first: first.first + size, last: first.last }, ...others, first];
-  return (
-    (use === 'user' ? undefined : largeSubnet(pools, size, taken, use)) ??
-    freeIn(places, size, taken)
-  );
+  const [firstPool, ...otherPools] = pools;
+  if (firstPool === undefined) return undefined;
+  const largeBlock = use === 'user' ? undefined : largeSubnet(pools, size, taken, use);
+  if (largeBlock !== undefined) return largeBlock;
+  // The very first subnet is used last, since in Swarm it belongs to the ingress network.
+  const afterFirstSubnet = { first: firstPool.first + size, last: firstPool.last };
+  return freeIn([afterFirstSubnet, ...otherPools, firstPool], size, taken);
 }
 
 /** Returns a subnet for the ingress or proxy network from the largest pool, preferably at its end, or undefined if none is free. */
@@ -196,6 +204,7 @@ function freeIn(
     let at = place.first;
     for (const range of taken) {
       if (range.first >= at + size) break;
+      // If the range overlaps the candidate block, the next candidate begins at the first block boundary after the range.
       if (range.last >= at) at = Math.ceil((range.last + 1) / size) * size;
     }
     const block = { first: at, last: at + size - 1 };

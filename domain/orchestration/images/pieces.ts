@@ -56,39 +56,65 @@ export function choosePieces<H extends Holder>(
   holders: readonly H[],
   share: PieceShare,
 ): { readonly holder: H; readonly run: PieceRun } | undefined {
-  const isWhole = ({ pieces }: H): boolean => !/[^1]/.test(pieces);
   const copies = copiesIn(
     own.length,
-    holders.filter((holder) => !isWhole(holder)),
+    holders.filter((holder) => !isSeed(holder)),
   );
-  const isWanted = ({ pieces }: H, piece: number): boolean =>
-    own[piece] === pieceStates.missing && pieces[piece] === pieceStates.here;
-  const choices = holders.flatMap((holder) => {
-    if (!holder.isFree) return [];
-    const wanted: number[] = [];
-    for (let piece = 0; piece < own.length; piece++)
-      if (isWanted(holder, piece)) wanted.push(piece);
-    const unsharedPieces = isWhole(holder) ? wanted.filter((piece) => copies[piece] === 0) : [];
-    const first =
-      unsharedPieces.length > 0
-        ? nextOfShare(unsharedPieces, share)
-        : rarest(wanted, copies, share.random);
-    if (first === undefined) return [];
-    // The lowest rank wins. First comes an idle node with the whole layer that can send pieces which no other node has. Then come the
-    // nodes with a part of the layer, the least busy first, and last the other nodes with the whole layer.
-    const isIdleSeed = unsharedPieces.length > 0 && holder.running === 0;
-    const rank = holder.running + (isWhole(holder) ? (isIdleSeed ? -1 : wholeLayerPenalty) : 0);
-    return [{ holder, first, rank }];
-  });
+  const choices = holders.flatMap((holder) => choiceFrom(holder, own, copies, share) ?? []);
   const [best] = choices.toSorted((a, b) => a.rank - b.rank);
   if (best === undefined) return undefined;
   const { holder, first } = best;
   // The request extends over the following pieces that are equally rare, up to the end of the block.
-  const isNext = (piece: number): boolean =>
-    isWanted(holder, piece) && copies[piece] === copies[first] && piece % blockPieces !== 0;
+  const extendsRun = (piece: number): boolean =>
+    canSupply(holder, own, piece) && copies[piece] === copies[first] && piece % blockPieces !== 0;
   let count = 1;
-  while (count < holder.runMax && isNext(first + count)) count += 1;
+  while (count < holder.runMax && extendsRun(first + count)) count += 1;
   return { holder, run: { first, count } };
+}
+
+/** Reports whether the node has every piece of the layer. */
+const isSeed = ({ pieces }: Holder): boolean => !/[^1]/.test(pieces);
+
+/** Reports whether the holder has a piece that this node lacks. */
+const canSupply = ({ pieces }: Holder, own: string, piece: number): boolean =>
+  own[piece] === pieceStates.missing && pieces[piece] === pieceStates.here;
+
+/** The piece with which a request to one node would begin. The choice with the lowest rank wins. */
+interface Choice<H extends Holder> {
+  readonly holder: H;
+  readonly first: number;
+  readonly rank: number;
+}
+
+/**
+ * Returns what to request from one node, or undefined if it is busy or has nothing that this node lacks.
+ * @param copies for each piece, how many downloading nodes have it or are fetching it
+ */
+function choiceFrom<H extends Holder>(
+  holder: H,
+  own: string,
+  copies: readonly number[],
+  share: PieceShare,
+): Choice<H> | undefined {
+  if (!holder.isFree) return undefined;
+  const wanted: number[] = [];
+  for (let piece = 0; piece < own.length; piece++)
+    if (canSupply(holder, own, piece)) wanted.push(piece);
+  const onlyOnSeeds = isSeed(holder) ? wanted.filter((piece) => copies[piece] === 0) : [];
+  const first =
+    onlyOnSeeds.length > 0 ? nextOfShare(onlyOnSeeds, share) : rarest(wanted, copies, share.random);
+  if (first === undefined) return undefined;
+  return { holder, first, rank: rankOf(holder, onlyOnSeeds) };
+}
+
+/**
+ * Ranks a node for the next request. First comes an idle seed with wanted pieces that no downloading node has. Then come the downloading
+ * nodes, the least busy first, and last the other seeds.
+ */
+function rankOf(holder: Holder, onlyOnSeeds: readonly number[]): number {
+  if (!isSeed(holder)) return holder.running;
+  if (onlyOnSeeds.length > 0 && holder.running === 0) return -1;
+  return holder.running + wholeLayerPenalty;
 }
 
 /** Counts for each piece how many of these nodes have it, or are fetching it. */
@@ -103,13 +129,19 @@ function copiesIn(length: number, holders: readonly Holder[]): readonly number[]
 const oneOf = (pieces: readonly number[], random: number): number | undefined =>
   pieces[Math.floor(random * pieces.length)];
 
-/** Returns the first piece of this node's share or, when that share is done, a random one of the next pieces. */
-const nextOfShare = (
+/**
+ * Returns the first piece of this node's share or, when that share is done, a random one of the next pieces. The blocks of a layer are
+ * dealt out in turn: of three nodes, the first gets the blocks 0, 3, 6 and so on.
+ */
+function nextOfShare(
   pieces: readonly number[],
-  { index, of, random }: PieceShare,
-): number | undefined =>
-  (of > 1 ? pieces.find((piece) => Math.floor(piece / blockPieces) % of === index) : undefined) ??
-  oneOf(pieces.slice(0, windowPieces), random);
+  { index, of: nodeCount, random }: PieceShare,
+): number | undefined {
+  const isInShare = (piece: number): boolean =>
+    Math.floor(piece / blockPieces) % nodeCount === index;
+  const firstInShare = nodeCount > 1 ? pieces.find(isInShare) : undefined;
+  return firstInShare ?? oneOf(pieces.slice(0, windowPieces), random);
+}
 
 /** Returns one of the next pieces that the fewest nodes have. */
 function rarest(

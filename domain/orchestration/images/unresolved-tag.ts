@@ -8,7 +8,10 @@
  *   outdated image.
  *
  * The nodes handle local builds, and tags that the swarm has never resolved. A refusal proves nothing about such names, since registries
- * also refuse unknown names. Below, `spec` is the service spec that the client sent, and `before` is the service's present spec.
+ * also refuse unknown names.
+ *
+ * `resolutionOf`, at the end of the file, applies these rules. The functions before it decide whether and how the manager looks the tag up.
+ * Below, `spec` is the service spec that the client sent, and `before` is the service's present spec.
  */
 import type { LocalImage, ServiceSpec } from '../../model/spec.ts';
 import { plainFields } from '../../common/same-data.ts';
@@ -132,6 +135,14 @@ export const decisiveLookup = (lookups: readonly Lookup[]): Lookup =>
   lookups.find((one) => one.outcome === 'missing' && one.isDeleted) ??
   lookups.find(({ outcome }) => outcome !== 'refused') ?? { outcome: 'refused' };
 
+/** Returns what the user can do about a tag that the registry refuses or hides. */
+function loginAdvice(tag: string, spec: unknown, before: ServiceSpec | undefined): string {
+  const advice = `Run "natswarm registry login ${shellWord(registryHostOf(tag))}"`;
+  // `--resolve-image changed` does not help if the image's name is new in the file, because the docker CLI still looks it up.
+  if (!isSameInFile(spec, before)) return advice;
+  return `${advice}, or add "--resolve-image changed" to keep all current digests, even of tags that were pushed again`;
+}
+
 /** Returns the spec to deploy after the manager's lookup, with a warning or an error, by the rules at the top of this file. */
 export function resolutionOf(
   spec: unknown,
@@ -149,15 +160,12 @@ export function resolutionOf(
   const present = imageOf(before);
   const hasDigest = isDigestOf(tag, present.Image);
   const withCurrentDigest = hasDigest ? withImage(spec, present) : spec;
-  const failure = (reason: string): Resolution => {
-    const advice = `Run "natswarm registry login ${shellWord(registryHostOf(tag))}"`;
-    // The docker CLI still looks up an image whose name is new in the file.
-    const alternative = isSameInFile(spec, before)
-      ? ', or add "--resolve-image changed" to keep all current digests, even of tags that were pushed again'
-      : '';
-    return { spec: withCurrentDigest, imageError: `${tag}: ${reason}. ${advice}${alternative}` };
-  };
+  const failure = (reason: string): Resolution => ({
+    spec: withCurrentDigest,
+    imageError: `${tag}: ${reason}. ${loginAdvice(tag, spec, before)}`,
+  });
   if (lookup.outcome === 'refused') return failure('the registry refused every credential');
+  // The service has no digest of this tag to keep, so the nodes resolve the tag themselves.
   if (!hasDigest) return { spec };
   if (lookup.outcome === 'unavailable' && isMoving)
     return {

@@ -1,4 +1,5 @@
-// Decides how the engine's iptables rules are restored after another program has removed them.
+// Decides how the engine's iptables rules are restored after another program, such as a firewall reload, has removed them. The daemon
+// compares the rules that it has `saved` earlier with the `remaining` ones, and restores the difference.
 
 import { isOwnRule, rulesIn } from './forward-chain.ts';
 
@@ -26,10 +27,10 @@ export const isFlushed = ({ filter }: IptablesRules): boolean =>
   !rulesIn(filter, 'FORWARD').some((rule) => rule.includes('-j DOCKER'));
 
 /** Returns the input of `iptables-restore --noflush` that restores the missing rules. */
-export function restoreScript(known: IptablesRules, remaining: IptablesRules): string {
+export function restoreScript(saved: IptablesRules, remaining: IptablesRules): string {
   const wanted: IptablesRules = {
-    filter: filterRules(known.filter, remaining.filter),
-    nat: known.nat.filter(isEngineRule),
+    filter: filterRules(saved.filter, remaining.filter),
+    nat: saved.nat.filter(isEngineRule),
   };
   const texts = (['filter', 'nat'] as const).flatMap((table) => {
     const present = new Set(remaining[table]);
@@ -50,19 +51,30 @@ const commandFor = (line: string): string =>
  * Returns the engine's rules and the user's rules in DOCKER-USER. If a firewall reload has filled that chain, its earlier rules are
  * obsolete. Otherwise they are restored with the deleted chains that they jump to, such as fail2ban's.
  */
-function filterRules(known: readonly string[], remaining: readonly string[]): readonly string[] {
+function filterRules(saved: readonly string[], remaining: readonly string[]): readonly string[] {
   const isReloaded = rulesIn(remaining, 'DOCKER-USER').some((rule) => !isOwnRule(rule));
   if (isReloaded)
-    return known.filter((line) => isEngineRule(line) && !line.startsWith('-A DOCKER-USER '));
+    return saved.filter((line) => isEngineRule(line) && !line.startsWith('-A DOCKER-USER '));
+  const userChains = userChainsToRestore(saved, remaining);
+  // In `-N CHAIN` and `-A CHAIN …`, the chain is the second word.
+  const chainOf = (line: string): string => line.split(' ')[1] ?? '';
+  return saved.filter((line) => isEngineRule(line) || userChains.has(chainOf(line)));
+}
+
+/** Returns DOCKER-USER and the deleted chains that it jumps to, directly or through other deleted chains. */
+function userChainsToRestore(
+  saved: readonly string[],
+  remaining: readonly string[],
+): ReadonlySet<string> {
   const deleted = new Set(
-    known.filter((line) => line.startsWith('-N ') && !remaining.includes(line)),
+    saved.filter((line) => line.startsWith('-N ') && !remaining.includes(line)),
   );
-  // the loop also visits the chains that it adds
-  const userChains = new Set(['DOCKER-USER']);
-  for (const chain of userChains)
-    for (const rule of rulesIn(known, chain)) {
+  const chains = new Set(['DOCKER-USER']);
+  // The loop also visits the chains that it adds.
+  for (const chain of chains)
+    for (const rule of rulesIn(saved, chain)) {
       const target = rule.split(' ').at(-1) ?? '';
-      if (deleted.has(`-N ${target}`)) userChains.add(target);
+      if (deleted.has(`-N ${target}`)) chains.add(target);
     }
-  return known.filter((line) => isEngineRule(line) || userChains.has(line.split(' ')[1] ?? ''));
+  return chains;
 }

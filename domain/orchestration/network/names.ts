@@ -31,7 +31,8 @@ const resultsMax = 1_000;
  * - the names of "attached" containers, which users have started outside of any service;
  * - the hostnames of tasks.
  *
- * A task "serves" when clients may be sent to it. An update costs O(changed rows).
+ * A task "serves" when clients may be sent to it. A "member" is a replica of a replicated database, and a `quorum` is that database's name.
+ * This class selects the client's networks, and `NetworkNames` resolves a name on one of them. An update costs O(changed rows).
  */
 export class ClusterNames {
   readonly #networks = new Map<string, NetworkNames>();
@@ -61,8 +62,8 @@ export class ClusterNames {
   resolve(client: string, name: string): Resolved | undefined {
     const wanted = name.toLowerCase();
     const key = `${client} ${wanted}`;
-    const known = this.#results.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#results.get(key);
+    if (cached !== undefined) return cached;
     const found = this.#resolve(client, wanted);
     if (this.#results.size >= resultsMax) this.#results.clear();
     if (found !== undefined) this.#results.set(key, found);
@@ -71,16 +72,16 @@ export class ClusterNames {
 
   #resolve(client: string, wanted: string): Resolved | undefined {
     const networks = this.#namedNetworksOf(client);
-    const { id = '', nodeId = '' } = this.#taskAt(client) ?? {};
-    const find = (
-      of: (network: NetworkNames) => Resolved | undefined,
-    ): ReturnType<typeof firstServed> =>
-      firstServed(networks.map((network) => network.withIpv6(of(network))));
+    const { id = '', nodeId = '' } = this.#taskRowAt(client) ?? {};
+    const onAnyNetwork = (
+      lookUp: (network: NetworkNames) => Resolved | undefined,
+    ): Resolved | undefined =>
+      firstServed(networks.map((network) => network.withIpv6(lookUp(network))));
     return (
-      find((network) => network.resolveOwn(wanted, id)) ??
-      find((network) => network.resolve(wanted, id)) ??
-      find((network) => network.resolveAttached(wanted, nodeId)) ??
-      find((network) => network.resolveHostname(wanted))
+      onAnyNetwork((network) => network.resolveOwn(wanted, id)) ??
+      onAnyNetwork((network) => network.resolve(wanted, id)) ??
+      onAnyNetwork((network) => network.resolveAttached(wanted, nodeId)) ??
+      onAnyNetwork((network) => network.resolveHostname(wanted))
     );
   }
 
@@ -95,7 +96,7 @@ export class ClusterNames {
 
   /** Returns the gateway address of the container at `address`, if that container shares a node and a network with the client. */
   gatewayOfNeighbour(client: string, address: string): string | undefined {
-    const nodeId = this.#taskAt(client)?.nodeId;
+    const nodeId = this.#taskRowAt(client)?.nodeId;
     return this.#namedNetworksOf(client)
       .find((network) => network.taskAt(address)?.nodeId === nodeId)
       ?.gatewayOf(address);
@@ -108,10 +109,10 @@ export class ClusterNames {
 
   /** Returns the ID of the task with this address, which is unique in the cluster. */
   taskAt(client: string): string | undefined {
-    return this.#taskAt(client)?.id;
+    return this.#taskRowAt(client)?.id;
   }
 
-  #taskAt(client: string): TaskRow | undefined {
+  #taskRowAt(client: string): TaskRow | undefined {
     for (const network of this.#networks.values()) {
       const task = network.taskAt(client);
       if (task !== undefined) return task;
@@ -162,16 +163,16 @@ const tasksPrefix = 'tasks.';
 /** The DNS names of one network, indexed from the rows of its table. */
 class NetworkNames {
   readonly #rows = new Map<string, TableRow>();
-  /** By name, in lower case: keys of services and tasks. */
+  /** Row keys of services and tasks, by lower-case name. */
   readonly #keysByName = new Map<string, Set<string>>();
   /** Row keys of standalone containers, by lower-case name. */
-  readonly #attached = new Map<string, Set<string>>();
+  readonly #attachedKeysByName = new Map<string, Set<string>>();
   /** Row keys of tasks, by hostname. */
-  readonly #hostnames = new Map<string, Set<string>>();
+  readonly #taskKeysByHostname = new Map<string, Set<string>>();
   /** Keys of services and tasks, by address. */
   readonly #keysByAddress = new Map<string, string>();
-  /** Tasks, by service. */
-  readonly #tasks = new Map<string, Set<string>>();
+  /** Row keys of tasks, by service ID. */
+  readonly #taskKeysByService = new Map<string, Set<string>>();
   /** The suffix of names on this network, with a dot; '' until its own row exists. */
   #suffix = '';
   name = '';
@@ -191,8 +192,8 @@ class NetworkNames {
       this.hasNames = !row.isIngress && !row.isProxied;
       this.#overlay = row.overlay;
     }
-    if (row.kind === 'task') add(this.#tasks, row.serviceId, key);
-    if (row.kind === 'task' && row.hostname) add(this.#hostnames, row.hostname, key);
+    if (row.kind === 'task') add(this.#taskKeysByService, row.serviceId, key);
+    if (row.kind === 'task' && row.hostname) add(this.#taskKeysByHostname, row.hostname, key);
     for (const name of namesOf(row)) add(this.#nameIndexFor(row), name, key);
     const address = addressOf(row);
     if (address !== undefined) this.#keysByAddress.set(address, key);
@@ -202,8 +203,8 @@ class NetworkNames {
     const row = this.#rows.get(key);
     if (row === undefined) return;
     this.#rows.delete(key);
-    if (row.kind === 'task') drop(this.#tasks, row.serviceId, key);
-    if (row.kind === 'task' && row.hostname) drop(this.#hostnames, row.hostname, key);
+    if (row.kind === 'task') drop(this.#taskKeysByService, row.serviceId, key);
+    if (row.kind === 'task' && row.hostname) drop(this.#taskKeysByHostname, row.hostname, key);
     for (const name of namesOf(row)) drop(this.#nameIndexFor(row), name, key);
     const address = addressOf(row);
     // The address may already belong to another row, which arrived before this removal.
@@ -248,17 +249,21 @@ class NetworkNames {
    */
   resolveOwn(name: string, taskId: string): Resolved | undefined {
     const { task, service } = this.#rowsOf(taskId);
-    if (!task || !service || (task.isServing && !service.resolvesToSelf)) return undefined;
+    if (!task || !service) return undefined;
+    if (task.isServing && !service.resolvesToSelf) return undefined;
     const bare = this.#withoutSuffix(name) ?? name;
     if (!namesOf(service).includes(bare)) return undefined;
     const { quorum, resolvesToSelf } = service;
-    const replicas = resolvesToSelf ? [] : this.#reachable(service, quorum);
+    const replicas = resolvesToSelf ? [] : this.#taskAddressesOf(service, quorum);
     // Members of a cluster may find each other by an alias that their services share.
     // The addresses of those other services are appended, without the ones of the task's own service.
-    const own = this.#addressesOf(rowKey(service), quorum);
-    const shared = task.isServing || quorum ? this.#find(bare, quorum)?.addresses : undefined;
-    const others = shared?.filter((address) => !own.includes(address)) ?? [];
-    return { addresses: [...new Set([task.address, ...replicas, ...others])], isOrdered: true };
+    const serviceAddresses = this.#addressesOf(rowKey(service), quorum);
+    const includesOtherServices = task.isServing || quorum;
+    const allWithName = includesOtherServices ? this.#findServiceOrTask(bare, quorum) : undefined;
+    const ofOtherServices =
+      allWithName?.addresses.filter((address) => !serviceAddresses.includes(address)) ?? [];
+    const addresses = [...new Set([task.address, ...replicas, ...ofOtherServices])];
+    return { addresses, isOrdered: true };
   }
 
   /**
@@ -268,7 +273,10 @@ class NetworkNames {
   resolve(name: string, taskId: string): Resolved | undefined {
     const bare = this.#withoutSuffix(name);
     const quorum = this.#rowsOf(taskId).service?.quorum;
-    return this.#find(name, quorum) ?? (bare === undefined ? undefined : this.#find(bare, quorum));
+    return (
+      this.#findServiceOrTask(name, quorum) ??
+      (bare === undefined ? undefined : this.#findServiceOrTask(bare, quorum))
+    );
   }
 
   #rowsOf(taskId: string): { readonly task?: TaskRow; readonly service?: ServiceRow } {
@@ -292,7 +300,9 @@ class NetworkNames {
 
   /** Resolves to the serving tasks with this hostname. While no such task serves, it resolves to all of them, as task names always do. */
   resolveHostname(name: string): Resolved | undefined {
-    const keys = this.#hostnames.get(name) ?? this.#hostnames.get(this.#withoutSuffix(name) ?? '');
+    const keys =
+      this.#taskKeysByHostname.get(name) ??
+      this.#taskKeysByHostname.get(this.#withoutSuffix(name) ?? '');
     if (keys === undefined) return undefined;
     const all = [...keys].map((key) => this.#rows.get(key) as TaskRow);
     const serving = all.filter(({ isServing }) => isServing);
@@ -306,14 +316,14 @@ class NetworkNames {
   }
 
   #nameIndexFor(row: TableRow): Map<string, Set<string>> {
-    return isAttached(row) ? this.#attached : this.#keysByName;
+    return isAttached(row) ? this.#attachedKeysByName : this.#keysByName;
   }
 
   /**
    * Looks up a service or task name, or `tasks.<service>`.
    * @param quorum the cluster of the client, if it is a member
    */
-  #find(name: string, quorum?: string): Resolved | undefined {
+  #findServiceOrTask(name: string, quorum?: string): Resolved | undefined {
     const keys = [...(this.#keysByName.get(name) ?? [])];
     const services = keys.filter((key) => this.#rows.get(key)?.kind === 'service');
     // A service has priority over a task with the same name.
@@ -321,13 +331,16 @@ class NetworkNames {
     if (holders.length > 0)
       return { addresses: holders.flatMap((key) => this.#addressesOf(key, quorum)) };
     if (!name.startsWith(tasksPrefix)) return undefined;
-    const found = [...(this.#keysByName.get(name.slice(tasksPrefix.length)) ?? [])].flatMap(
-      (key) => {
-        const row = this.#rows.get(key);
-        return row?.kind === 'service' ? [this.#reachable(row, quorum)] : [];
-      },
-    );
-    return found.length === 0 ? undefined : { addresses: found.flat() };
+    return this.#findTasksOfService(name.slice(tasksPrefix.length), quorum);
+  }
+
+  /** Resolves `tasks.<serviceName>` to the tasks of all services with that name. */
+  #findTasksOfService(serviceName: string, quorum: string | undefined): Resolved | undefined {
+    const services = [...(this.#keysByName.get(serviceName) ?? [])]
+      .map((key) => this.#rows.get(key))
+      .filter((row) => row?.kind === 'service');
+    if (services.length === 0) return undefined;
+    return { addresses: services.flatMap((service) => this.#taskAddressesOf(service, quorum)) };
   }
 
   /**
@@ -335,11 +348,11 @@ class NetworkNames {
    * container attached first wins.
    */
   #findAttached(name: string, nodeId: string): Resolved | undefined {
-    const rows = [...(this.#attached.get(name) ?? [])]
+    const rows = [...(this.#attachedKeysByName.get(name) ?? [])]
       .flatMap((key) => this.#rows.get(key) ?? [])
       .filter(isAttached)
       .toSorted((a, b) => (a.attachedAt ?? 0) - (b.attachedAt ?? 0) || (a.id < b.id ? -1 : 1));
-    // a container on a lost node loses the name until the node returns
+    // A container on a lost node does not serve, so it loses the name to the next one until its node returns.
     const first = rows.find(({ isServing }) => isServing) ?? rows[0];
     if (first === undefined) return undefined;
     const addresses = rows.filter((row) => row.nodeId === first.nodeId).map((row) => row.address);
@@ -350,26 +363,27 @@ class NetworkNames {
   /** Reports whether a standalone container's name resolves to that container, and not to another holder of the name. */
   #leadsTo({ name, nodeId, address }: TaskRow): boolean {
     const wanted = name.toLowerCase();
-    const found = this.#find(wanted) ?? this.#findAttached(wanted, nodeId);
+    const found = this.#findServiceOrTask(wanted) ?? this.#findAttached(wanted, nodeId);
     return found?.addresses.includes(address) === true;
   }
 
+  /** Returns the addresses to which the name of this row resolves: a task's address, or a service's virtual IP or tasks. */
   #addressesOf(key: string, quorum: string | undefined): readonly string[] {
     const row = this.#rows.get(key);
     // A task's own name always resolves, because tasks of databases need each other before they are healthy.
     if (row?.kind === 'task') return [row.address];
     if (row?.kind !== 'service') return [];
-    if (row.virtualIp === undefined) return this.#reachable(row, quorum);
+    if (row.virtualIp === undefined) return this.#taskAddressesOf(row, quorum);
     // The virtual IP leads only to tasks that serve. While none does, members of the same database get the starting tasks instead.
-    const hasNoServingPeer = isOfQuorum(row, quorum) && this.#reachable(row).length === 0;
-    const starting = hasNoServingPeer ? this.#reachable(row, quorum) : [];
+    const hasNoServingPeer = isOfQuorum(row, quorum) && this.#taskAddressesOf(row).length === 0;
+    const starting = hasNoServingPeer ? this.#taskAddressesOf(row, quorum) : [];
     return starting.length > 0 ? starting : [row.virtualIp];
   }
 
   /** Returns the addresses of the service's serving tasks. A client of the same replicated database also gets the starting tasks. */
-  #reachable(service: ServiceRow, quorum?: string): readonly string[] {
+  #taskAddressesOf(service: ServiceRow, quorum?: string): readonly string[] {
     const isPeer = isOfQuorum(service, quorum);
-    return [...(this.#tasks.get(service.id) ?? [])].flatMap((key) => {
+    return [...(this.#taskKeysByService.get(service.id) ?? [])].flatMap((key) => {
       const task = this.#rows.get(key);
       if (task?.kind !== 'task') return [];
       return task.isServing || (isPeer && task.isStarting) ? task.address : [];
@@ -383,8 +397,10 @@ function namesOf(row: TableRow): readonly string[] {
   return names.filter((name) => name !== '').map((name) => name.toLowerCase());
 }
 
-const addressOf = (row: TableRow): string | undefined =>
-  row.kind === 'task' ? row.address : row.kind === 'service' ? row.virtualIp : undefined;
+function addressOf(row: TableRow): string | undefined {
+  if (row.kind === 'task') return row.address;
+  return row.kind === 'service' ? row.virtualIp : undefined;
+}
 
 const add = (sets: Map<string, Set<string>>, name: string, key: string): unknown =>
   sets.getOrInsertComputed(name, () => new Set()).add(key);

@@ -1,6 +1,9 @@
 /**
- * Under Compose, a container has one address for its peers and its published ports. A task has another one on the ingress network, and
- * a program that listens on its hostname gets only one of them. Rules in the task's network namespace forward the others to it.
+ * Plans port forwards inside a task's network namespace.
+ *
+ * Under Compose, a container has one address, for both its peers and its published ports. A task has several: one on each of its networks,
+ * and one on the ingress network, where published ports arrive. A program that listens on its hostname binds only one of them, and would
+ * miss the connections to the others. Rules in the task's network namespace forward those connections to the bound address.
  */
 import { limits } from '../../common/limits.ts';
 import type { Task } from '../../model/objects.ts';
@@ -51,20 +54,34 @@ export function portForwards(
   )?.address;
   const published = publishedKeys(task);
   // Published ports are sorted first, so that the limit at the end never cuts them off.
-  const forwards = [...Map.groupBy(listeners, ({ key }) => key)]
-    .sort(([a], [b]) => Number(published.has(b)) - Number(published.has(a)) || (a < b ? -1 : 1))
-    .flatMap(([key, group]) => {
-      const bound = new Set(group.map(({ address }) => address));
-      const to = taskAddresses.find((address) => bound.has(address));
-      const from = taskAddresses.filter((address) => !bound.has(address));
-      // Nothing needs forwarding if the program listens on all of the task's addresses, and nothing can be if it listens on none.
-      if (bound.has('*') || bound.has('0.0.0.0') || to === undefined || from.length === 0)
-        return [];
-      const isOnIngressOnly = to === ingress && from.length === taskAddresses.length - 1;
-      const [protocol = '', port] = key.split('/');
-      return published.has(key) || isOnIngressOnly
-        ? { protocol, port: Number(port), from, to }
-        : [];
-    });
+  const listenersByPort = [...Map.groupBy(listeners, ({ key }) => key)].sort(
+    ([a], [b]) => Number(published.has(b)) - Number(published.has(a)) || (a < b ? -1 : 1),
+  );
+  const forwards: PortForward[] = [];
+  for (const [key, portListeners] of listenersByPort) {
+    const forward = forwardToListener(key, portListeners, taskAddresses);
+    if (forward === undefined) continue;
+    const listensOnIngressOnly =
+      forward.to === ingress && forward.from.length === taskAddresses.length - 1;
+    if (published.has(key) || listensOnIngressOnly) forwards.push(forward);
+  }
   return forwards.slice(0, published.size + limits.taskSocketsMax);
+}
+
+/**
+ * Returns the forward of one port from the task's unbound addresses to a bound one. Returns undefined if the program listens on all of the
+ * task's addresses, or on none of them.
+ */
+function forwardToListener(
+  key: string,
+  listeners: readonly TaskListener[],
+  taskAddresses: readonly string[],
+): PortForward | undefined {
+  const bound = new Set(listeners.map(({ address }) => address));
+  if (bound.has('*') || bound.has('0.0.0.0')) return undefined;
+  const to = taskAddresses.find((address) => bound.has(address));
+  const from = taskAddresses.filter((address) => !bound.has(address));
+  if (to === undefined || from.length === 0) return undefined;
+  const [protocol = '', port] = key.split('/');
+  return { protocol, port: Number(port), from, to };
 }

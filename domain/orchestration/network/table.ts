@@ -31,7 +31,13 @@ import {
 
 /**
  * Derives network tables from the cluster state. A table lists an overlay network's nodes, services and tasks as rows. The leader sends it
- * to the nodes, which configure routing, load balancing and DNS from it.
+ * to the nodes, which configure routing, load balancing and DNS from it. `tableOf` returns a whole table, and `tableRowOf` one row.
+ *
+ * The file begins with the rule for which tasks receive clients. Each of these conditions builds on the one before it:
+ * - `mayServe`: the task passes its health checks, and should keep running.
+ * - `isServingHere`: it also is assigned to a node, and has not ended.
+ * - `serves`: its node also takes clients.
+ * - `getsClients`: it serves, or it is a "last resort": its node is down, but no other replica serves.
  */
 
 /** Reports whether clients may be sent to the task, as long as its node is up. */
@@ -211,27 +217,32 @@ function serviceRow(network: OverlayNetwork, service: Service | undefined): Serv
     ...(isCounted(spec) && { isCounted: true }),
     ...(idleMsOf(spec) !== undefined && { holdsClients: true }),
   } as const;
+
+  // On the ingress network, the row has the published ports, and no DNS names.
   if (network.spec.Ingress) {
     const ports = (endpoint?.ports ?? []).filter(isMeshPort);
-    return ports.length === 0
-      ? undefined
-      : {
-          ...common,
-          aliases: [],
-          ...splitByBinding(ports, spec.Labels),
-          ...publishingOf(spec.Labels),
-        };
+    if (ports.length === 0) return undefined;
+    return {
+      ...common,
+      aliases: [],
+      ...splitByBinding(ports, spec.Labels),
+      ...publishingOf(spec.Labels),
+    };
   }
-  const target = spec.TaskTemplate.Networks?.find(({ Target }) => Target === network.id);
-  const virtualIp = endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.address;
-  const isDnsRoundRobin = spec.EndpointSpec?.Mode === 'dnsrr';
-  if (target === undefined || !(isDnsRoundRobin || virtualIp !== undefined)) return undefined;
+
+  // On any other network, the row has the DNS names and the virtual IP. A service with DNS round robin has no virtual IP.
+  const attachment = spec.TaskTemplate.Networks?.find(({ Target }) => Target === network.id);
+  if (attachment === undefined) return undefined;
+  const needsVirtualIp = spec.EndpointSpec?.Mode !== 'dnsrr';
+  const virtualIp = needsVirtualIp
+    ? endpoint?.virtualIps.find(({ networkId }) => networkId === network.id)?.address
+    : undefined;
+  if (needsVirtualIp && virtualIp === undefined) return undefined;
   const quorum = quorumOf(spec);
-  const virtualIpField = isDnsRoundRobin || virtualIp === undefined ? {} : { virtualIp };
   return {
     ...common,
-    aliases: target.Aliases ?? [],
-    ...virtualIpField,
+    aliases: attachment.Aliases ?? [],
+    ...(virtualIp !== undefined && { virtualIp }),
     ...(resolvesToSelf(spec) && { resolvesToSelf: true }),
     ...(quorum !== undefined && { quorum }),
     ports: [],
@@ -246,7 +257,7 @@ function namesOf(
   if (!isAttachment(task)) {
     const name = containerName(task);
     const container = shortIdOf(task.status.container?.id);
-    // the ingress network, whose rows all nodes get, has no names
+    // The ingress network has no DNS, and all nodes get its rows, so the alias is left out there.
     return container === undefined || spec.Ingress ? { name } : { name, aliases: [container] };
   }
   const networkSpec = task.spec.Networks?.find(({ Target }) => Target === id);
@@ -258,17 +269,19 @@ function taskRow(view: View, network: OverlayNetwork, task: Task | undefined): T
   if (!isLiveOnNode(task)) return undefined;
   const address = addressOn(task, network.id);
   if (address === undefined) return undefined;
+  // The ingress network and the HTTPS proxy's network have no DNS names.
+  const hasDnsNames = !network.spec.Ingress && !network.isProxied;
+  const isProxy = network.isProxied && task.serviceId === view.get('proxy', proxyId)?.serviceId;
   return {
     kind: 'task',
     id: task.id,
     nodeId: task.nodeId,
     serviceId: task.serviceId,
     ...namesOf(task, network),
-    ...(!network.spec.Ingress && !network.isProxied && hostnameOf(task, view.node(task.nodeId))),
+    ...(hasDnsNames && hostnameOf(task, view.node(task.nodeId))),
     address,
     isServing: getsClients(view, task),
     ...(isStartingMember(view, task) && { isStarting: true }),
-    ...(network.isProxied &&
-      task.serviceId === view.get('proxy', proxyId)?.serviceId && { isProxy: true }),
+    ...(isProxy && { isProxy: true }),
   };
 }

@@ -23,25 +23,41 @@ export function touchedRows(
   const touched = new Map<string, Set<string>>();
   const touch: Touch = (networkId, kind, id) =>
     touched.getOrInsertComputed(networkId, () => new Set()).add(rowKey({ kind, id }));
-  for (const change of applied) touchBy(change, view, touch);
-  // A task on a node that is down gets clients only while no other replica serves. So its row may change with any other replica's state.
-  const services = new Set(applied.flatMap((change) => servicesShiftedBy(view, change)));
-  for (const node of services.size > 0 ? view.list('node') : [])
-    for (const task of takesClients(node) ? [] : view.tasksOfNode(node.id))
-      if (services.has(task.serviceId) && isServingHere(task))
-        for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
+  for (const change of applied) touchForChange(change, view, touch);
+  const serviceIds = new Set(applied.flatMap((change) => servicesWithServingChange(view, change)));
+  if (serviceIds.size > 0) touchLastResorts(serviceIds, view, touch);
   return touched;
 }
 
+/**
+ * Marks the rows of these services' tasks on nodes that take no clients. Such a task gets clients only as a last resort, while no other
+ * replica serves. So its row may change with the state of any other replica.
+ */
+function touchLastResorts(serviceIds: ReadonlySet<string>, view: View, touch: Touch): void {
+  for (const node of view.list('node')) {
+    if (takesClients(node)) continue;
+    for (const task of view.tasksOfNode(node.id))
+      if (serviceIds.has(task.serviceId) && isServingHere(task)) touchTaskRows(task, touch);
+  }
+}
+
+/** Marks the task's row on each of its networks. */
+function touchTaskRows(task: Task, touch: Touch): void {
+  for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
+}
+
 /** Returns the services that gain or lose a serving task by this change. */
-function servicesShiftedBy(view: View, { kind, id, before, after }: Applied): readonly string[] {
+function servicesWithServingChange(
+  view: View,
+  { kind, id, before, after }: Applied,
+): readonly string[] {
   if (kind === 'task' && isServingHere(before) !== isServingHere(after))
     return [(after ?? before)?.serviceId ?? ''];
   if (kind !== 'node' || takesClients(before) === takesClients(after)) return [];
   return Array.from(view.tasksOfNode(id), ({ serviceId }) => serviceId);
 }
 
-function touchBy(change: Applied, view: View, touch: Touch): void {
+function touchForChange(change: Applied, view: View, touch: Touch): void {
   const { kind, id, before, after } = change;
   switch (kind) {
     case 'actor':
@@ -102,8 +118,7 @@ function touchService(
   }
   // Only the task rows of a replicated database have `isStarting`. So the rows change when the service joins or leaves such a database.
   if (isMemberSpec(before?.spec) === isMemberSpec(after?.spec)) return;
-  for (const { id, addresses = [] } of view.tasksOfService((after ?? before)?.id ?? ''))
-    for (const { networkId } of addresses) touch(networkId, 'task', id);
+  for (const task of view.tasksOfService((after ?? before)?.id ?? '')) touchTaskRows(task, touch);
 }
 
 /** Marks the rows that a task's change affects. A task's addresses and node do not change once assigned. */
@@ -134,14 +149,12 @@ function touchNode(
     for (const networkId of tablesOfNode(view, id)) touch(networkId, 'node', id);
   const affectsTasks =
     takesClients(before) !== takesClients(after) ||
-    // any change of an unreachable node may end the grace period of a task
+    // Any change of an unreachable node may end the grace period of a task.
     [before, after].some(isUnreachable) ||
-    // hostnames of tasks can be templates of the description
+    // A task's hostname can be a template that uses the node's description.
     before?.description !== after?.description;
   if (!affectsTasks) return;
-  for (const task of view.tasksOfNode(id))
-    if (isLiveOnNode(task))
-      for (const { networkId } of task.addresses ?? []) touch(networkId, 'task', task.id);
+  for (const task of view.tasksOfNode(id)) if (isLiveOnNode(task)) touchTaskRows(task, touch);
 }
 
 /** Reports whether a field of the node's row has changed. */

@@ -86,23 +86,42 @@ export function probeProblems(
   reports: ReadonlyMap<string, TunnelReport | undefined>,
 ): readonly TunnelProblem[] {
   const problems: TunnelProblem[] = [];
-  const open = new Map<string, readonly string[]>();
-  for (const [id, report] of reports)
-    if (report === undefined) problems.push(problemOf(view, id, obstacles.silent));
-    else if (report.isOutputBlocked) problems.push(problemOf(view, id, blockedOutput));
-    else if (report.error === undefined) open.set(id, report.unreachable);
-    else {
-      const what = `cannot open the tunnel: ${report.error}`;
-      const remedy = `Check that no other program there uses UDP port ${wireguardPort}, and run "natswarm doctor" on that node.`;
-      problems.push(problemOf(view, id, { what, remedy }));
-    }
-  const paths = new Map<string, TunnelProblem>();
-  for (const [id, unreachable] of open)
-    for (const peer of unreachable.filter((other) => other !== id && open.has(other))) {
+  const unreachableByNode = new Map<string, readonly string[]>();
+  for (const [id, report] of reports) {
+    const obstacle = obstacleIn(report);
+    if (obstacle) problems.push(problemOf(view, id, obstacle));
+    else if (report) unreachableByNode.set(id, report.unreachable);
+  }
+  return [...problems, ...blockedPaths(view, unreachableByNode)];
+}
+
+/** Returns why a node could not probe the others, or undefined if it has opened its tunnel. */
+function obstacleIn(report: TunnelReport | undefined): Obstacle | undefined {
+  if (report === undefined) return obstacles.silent;
+  if (report.isOutputBlocked) return blockedOutput;
+  if (report.error === undefined) return undefined;
+  return {
+    what: `cannot open the tunnel: ${report.error}`,
+    remedy: `Check that no other program there uses UDP port ${wireguardPort}, and run "natswarm doctor" on that node.`,
+  };
+}
+
+/**
+ * Returns one problem for each pair of nodes between which a probe has failed.
+ * @param unreachableByNode for each node that has opened its tunnel, the peers that it could not reach
+ */
+function blockedPaths(
+  view: View,
+  unreachableByNode: ReadonlyMap<string, readonly string[]>,
+): readonly TunnelProblem[] {
+  const byPair = new Map<string, TunnelProblem>();
+  for (const [id, unreachable] of unreachableByNode)
+    for (const peer of unreachable) {
+      if (peer === id || !unreachableByNode.has(peer)) continue;
       const pair = [id, peer].toSorted();
-      if (paths.size < limits.tunnelProblemsMax) paths.set(pair.join(), blockedPath(view, pair));
+      if (byPair.size < limits.tunnelProblemsMax) byPair.set(pair.join(), blockedPath(view, pair));
     }
-  return [...problems, ...paths.values()];
+  return [...byPair.values()];
 }
 
 export const portRemedy = (port: number): string =>
