@@ -168,7 +168,7 @@ export function bound(
   );
 }
 
-/** Takes a slot off a copy. A copy that loses its last user is `abandoned`, or only `found` if it is empty, since no data is left behind. */
+/** Takes a slot off a copy. A copy that loses its last user is `abandoned`, or only `found` if it has no files to leave behind. */
 function withoutUser(copy: VolumeCopy, user: string): VolumeCopy {
   if (!copy.users.includes(user)) return copy;
   const remainingUsers = copy.users.filter((other) => other !== user);
