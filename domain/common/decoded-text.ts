@@ -2,8 +2,13 @@ import { Fault } from './errors.ts';
 
 /** Decodes a user's text file. It is UTF-8, unless it has the byte order mark of UTF-16, with which PowerShell and Notepad save it. */
 export function decodedText(bytes: Uint8Array): string {
-  const marked = { '255,254': '16le', '254,255': '16be' }[bytes.subarray(0, 2).join()];
-  return new TextDecoder(`utf-${marked ?? '8'}`).decode(bytes);
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
+function encodingOf(bytes: Uint8Array): string {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le';
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be';
+  return 'utf-8';
 }
 
 /**

@@ -22,25 +22,29 @@ export function surplusConnections(
   shares: Shares,
 ): readonly number[] {
   if (open.length <= shares.max) return [];
-  const held = [...Map.groupBy(open, ({ address }) => groupKeyOf(address)).values()];
-  const share = shareOf(
-    held.map(({ length }) => length),
-    shares,
-  );
-  return held.flatMap((all) => all.slice(0, Math.max(0, all.length - share)).map(({ id }) => id));
+  const groups = [...Map.groupBy(open, ({ address }) => groupKeyOf(address)).values()];
+  const counts = groups.map(({ length }) => length);
+  const share = shareOf(counts, shares);
+  return groups.flatMap((group) => {
+    const surplus = Math.max(0, group.length - share);
+    return group.slice(0, surplus).map(({ id }) => id);
+  });
 }
 
 /** Chooses the connection to close when there is one too many: the oldest of the address with the most. */
 export function connectionToClose<S extends Pick<Unauthenticated, 'address'>>(
   open: Iterable<S>,
 ): S | undefined {
-  let most: readonly S[] = [];
-  for (const held of Map.groupBy(open, ({ address }) => groupKeyOf(address)).values())
-    if (held.length > most.length) most = held;
-  return most[0];
+  let largestGroup: readonly S[] = [];
+  for (const group of Map.groupBy(open, ({ address }) => groupKeyOf(address)).values())
+    if (group.length > largestGroup.length) largestGroup = group;
+  return largestGroup[0];
 }
 
-/** Returns the largest share per address with which all addresses together have at most `max` connections. */
+/**
+ * Returns the largest share per address with which all addresses together have at most `max` connections. An address that needs less
+ * than an equal share leaves the difference to the others: with `max` 10 and the counts 2, 7 and 9, the share is 4.
+ */
 function shareOf(counts: readonly number[], { max, perAddressMin }: Shares): number {
   const ascending = [...counts].sort((a, b) => a - b);
   let remaining = max;
@@ -55,8 +59,8 @@ function shareOf(counts: readonly number[], { max, perAddressMin }: Shares): num
 /** Returns the key by which connections are grouped. IPv6 clients usually have a whole /64, so that counts as one address. */
 function groupKeyOf(address: string): string {
   const bytes = address.includes(':') ? parseAddress(address) : undefined;
-  return bytes === undefined || isMapped(bytes) ? address : bytes.slice(0, 8).join('.');
+  return bytes === undefined || isMappedIpv4(bytes) ? address : bytes.slice(0, 8).join('.');
 }
 
-const isMapped = (bytes: readonly number[]): boolean =>
+const isMappedIpv4 = (bytes: readonly number[]): boolean =>
   bytes.slice(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff && bytes[11] === 0xff;

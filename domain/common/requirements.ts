@@ -51,9 +51,14 @@ export const versionIn = (text: string): string | undefined =>
 
 /** Reports whether `version` is older than `than`. It compares number by number, and missing numbers are 0. */
 export function isOlder(version: string, than: string): boolean {
-  const [own, other] = [version, than].map((one) => one.split('.').map(Number));
-  const at = [0, 1, 2].find((i) => (own?.[i] ?? 0) !== (other?.[i] ?? 0));
-  return at !== undefined && (own?.[at] ?? 0) < (other?.[at] ?? 0);
+  const numbers = version.split('.').map(Number);
+  const thanNumbers = than.split('.').map(Number);
+  for (let i = 0; i < 3; i++) {
+    const number = numbers[i] ?? 0;
+    const thanNumber = thanNumbers[i] ?? 0;
+    if (number !== thanNumber) return number < thanNumber;
+  }
+  return false;
 }
 
 /** natswarm's own requests to an engine use this minor version of its API: Docker 28.0's. Later ones remove fields. */

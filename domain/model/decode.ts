@@ -4,6 +4,14 @@
  * value, and what is left out of Go's output (`omitempty`) is left out of the result. The result is a fresh object
  * with its fields in declared order, so a decoded spec can be stored as it is.
  * One difference: numbers like `1.0` or `1e3` are integers after JSON.parse, so they pass where Go refuses them.
+ *
+ * A caller describes a Go type with the builders in this file, and then decodes a value with that description:
+ *
+ *     const portType = struct('swarm.PortConfig', { Name: omitEmpty(textType()), TargetPort: always(uint32()) });
+ *     decode(portType, { name: '', targetport: 80 }); // { TargetPort: 80 }
+ *
+ * There are two entry points. `decode` is strict, and reads requests. `readerOf` is lenient, and reads stored values.
+ * The builders follow them: scalars, lists and maps, the declarations of fields, and structs.
  */
 import { daemonFault, Fault } from '../common/errors.ts';
 import { limits } from '../common/limits.ts';
@@ -34,9 +42,9 @@ export interface StructField<T, IsAlwaysPresent extends boolean = boolean> {
   readonly type: GoType<T>;
   /**
    * When the field is in the result. `always`: in any case. `given`: if the input has it and it is not null, like a Go pointer.
-   * `full`: if its value is not empty, like Go's `omitempty`.
+   * `nonEmpty`: if its value is not empty, like Go's `omitempty`.
    */
-  readonly keep: 'always' | 'given' | 'full';
+  readonly keep: 'always' | 'given' | 'nonEmpty';
   /** The value of an `always` field that the input lacks. */
   readonly absent: T | undefined;
   /** The first minor API version with this field: 41 for 1.41, and 0 for all versions. */
@@ -55,6 +63,73 @@ export type Decoded<F extends Fields> = {
 };
 /** The TypeScript type of the values that a `GoType` decodes. */
 export type TypeOf<G> = G extends GoType<infer T> ? T : never;
+
+/**
+ * Decodes a request body. `apiVersion` is like `1.51`, or '' for the newest.
+ * Throws the daemon's `invalid JSON: …` on wrong types, and Swarm's text for an object that is too large to store.
+ */
+export function decode<T>(type: GoType<T>, input: unknown, apiVersion = ''): T {
+  if (input === null || input === undefined) return type.zero;
+  try {
+    return type.read(input, { minor: minorOf(apiVersion), bytes: 0 });
+  } catch (error) {
+    if (!(error instanceof Mismatch)) throw error;
+    const where = mismatchPlace(type.name, error);
+    throw daemonFault(
+      'InvalidArgument',
+      `invalid JSON: json: cannot unmarshal ${error.got} into ${where} of type ${error.wanted}`,
+    );
+  }
+}
+
+/** Returns how Go's error text names the place of a mismatch, such as `Go struct field ServiceSpec.Name`. */
+function mismatchPlace(rootTypeName: string, { path, inList }: Mismatch): string {
+  if (path.length === 0) return 'Go value';
+  const nameWithoutPackage = rootTypeName.slice(rootTypeName.indexOf('.') + 1);
+  const fullPath = [nameWithoutPackage, ...path].join('.');
+  return inList ? fullPath : `Go struct field ${fullPath}`;
+}
+
+/** Returns the minor number of an API version. A missing version counts as newer than all others. */
+const minorOf = (apiVersion: string): number => {
+  const minor = Number(apiVersion.split('.')[1]);
+  return Number.isInteger(minor) ? minor : Number.POSITIVE_INFINITY;
+};
+
+/** Returns a lenient reader for stored values, which drops the parts of a wrong type. A valid value is returned unchanged, and cached. */
+export function readerOf<T extends object>(type: GoType<T>): (value: unknown) => T {
+  const validValues = new WeakSet<object>();
+  return (value) => {
+    if (typeof value !== 'object' || value === null) return type.zero;
+    if (validValues.has(value)) return value as T;
+    // Stored values keep the fields of all API versions, and the size limit does not apply to them.
+    const reading = {
+      minor: Number.POSITIVE_INFINITY,
+      bytes: Number.NEGATIVE_INFINITY,
+      skipped: 0,
+    };
+    try {
+      const read = type.read(value, reading);
+      if (reading.skipped > 0 || !equalsDecoded(value, read)) return read;
+      validValues.add(value);
+      return value as T;
+    } catch (error) {
+      if (error instanceof Mismatch) return type.zero;
+      throw error;
+    }
+  };
+}
+
+/** Reports whether the value equals the decoded one, which means that nothing was null, missing or spelled differently. */
+function equalsDecoded(value: unknown, read: unknown): boolean {
+  if (typeof read !== 'object' || read === null) return value === read;
+  if (typeof value !== 'object' || value === null) return false;
+  const original = value as Readonly<Record<string, unknown>>;
+  const parts = read as typeof original;
+  return Object.keys(parts).every(
+    (key) => Object.hasOwn(original, key) && equalsDecoded(original[key], parts[key]),
+  );
+}
 
 /** A value of the wrong type; each level on the way out adds its part of the path. */
 class Mismatch extends Error {
@@ -79,8 +154,8 @@ function withPathPart(part: string, inList: boolean, error: unknown): unknown {
   return error;
 }
 
-/** Reports whether a value of the wrong type may be skipped instead of failing the run, and counts it if so. */
-function skipsMismatch(reading: DecodeState, error: unknown): boolean {
+/** In a lenient run, counts a value of the wrong type as skipped. Returns false if the error must fail the run instead. */
+function trySkipMismatch(reading: DecodeState, error: unknown): boolean {
   if (reading.skipped === undefined || !(error instanceof Mismatch)) return false;
   reading.skipped += 1;
   return true;
@@ -108,20 +183,20 @@ function kindOf(value: unknown): string {
   return typeof value === 'bigint' ? 'number' : typeof value;
 }
 
-function scalar<T>(name: string, zero: T, schema: JsonSchema, read: GoType<T>['read']): GoType<T> {
+function goType<T>(name: string, zero: T, schema: JsonSchema, read: GoType<T>['read']): GoType<T> {
   return { name, zero, schema, read };
 }
 
 /** Returns a string type. Pass `name` if Go has a separate name for it. */
 export const textType = (name = 'string'): GoType<string> =>
-  scalar(name, '', { type: 'string' }, (value, reading) => {
+  goType(name, '', { type: 'string' }, (value, reading) => {
     if (typeof value !== 'string') throw new Mismatch(kindOf(value), name);
     // A UTF-16 code unit takes at most three bytes in UTF-8.
     addSize(reading, beyondAscii.test(value) ? value.length * 3 : value.length);
     return value;
   });
 
-export const boolType: GoType<boolean> = scalar(
+export const boolType: GoType<boolean> = goType(
   'bool',
   false,
   { type: 'boolean' },
@@ -139,7 +214,7 @@ export const boolType: GoType<boolean> = scalar(
 function integer(name: string, least: number, most: number): GoType<number> {
   const largest = most > Number.MAX_SAFE_INTEGER ? most * (1 - 2 ** -53) : most;
   const schema = { type: 'integer', ...(least === 0 && { minimum: 0 }) } as const;
-  return scalar(name, 0, schema, (value, reading) => {
+  return goType(name, 0, schema, (value, reading) => {
     if (typeof value !== 'number' && typeof value !== 'bigint')
       throw new Mismatch(kindOf(value), name);
     const n = Number(value);
@@ -157,7 +232,7 @@ export const uint64: GoType<number> = integer('uint64', 0, 2 ** 64);
 export const uint32 = (name = 'uint32'): GoType<number> => integer(name, 0, 2 ** 32 - 1);
 export const duration: GoType<number> = int64('time.Duration');
 
-export const float32: GoType<number> = scalar(
+export const float32: GoType<number> = goType(
   'float32',
   0,
   { type: 'number' },
@@ -175,7 +250,7 @@ const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
 const nonBase64 = /[^A-Za-z0-9+/=\r\n]/;
 /** Go's []byte: base64 text, kept as text. */
 const base64Schema = { type: 'string', contentEncoding: 'base64' } as const;
-export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (value, reading) => {
+export const base64Bytes: GoType<string> = goType('[]uint8', '', base64Schema, (value, reading) => {
   if (typeof value !== 'string') throw new Mismatch(kindOf(value), '[]uint8');
   const withoutLineBreaks = value.replaceAll(/[\r\n]/g, '');
   if (!base64.test(withoutLineBreaks))
@@ -189,8 +264,8 @@ export const base64Bytes: GoType<string> = scalar('[]uint8', '', base64Schema, (
 
 /** Returns a slice type. Nulls are dropped from a slice of pointers (`name` starts with `[]*`), and otherwise become zero values. */
 export function listType<T>(item: GoType<T>, name = `[]${item.name}`): GoType<readonly T[]> {
-  const pointers = name.startsWith('[]*');
-  return scalar<readonly T[]>(name, [], { type: 'array', items: item.schema }, (value, reading) => {
+  const isOfPointers = name.startsWith('[]*');
+  return goType<readonly T[]>(name, [], { type: 'array', items: item.schema }, (value, reading) => {
     if (!Array.isArray(value)) throw new Mismatch(kindOf(value), name);
     const out: T[] = [];
     for (let i = 0; i < value.length; i++) {
@@ -198,9 +273,9 @@ export function listType<T>(item: GoType<T>, name = `[]${item.name}`): GoType<re
       addSize(reading, 0);
       try {
         if (element !== null && element !== undefined) out.push(item.read(element, reading));
-        else if (!pointers) out.push(item.zero);
+        else if (!isOfPointers) out.push(item.zero);
       } catch (error) {
-        if (skipsMismatch(reading, error)) continue;
+        if (trySkipMismatch(reading, error)) continue;
         throw withPathPart(String(i), true, error);
       }
     }
@@ -211,7 +286,7 @@ export function listType<T>(item: GoType<T>, name = `[]${item.name}`): GoType<re
 const mapName = 'map[string]string';
 const mapItem = textType();
 /** `map[string]string`, sorted by key as Go prints it. */
-export const stringMap: GoType<Readonly<Record<string, string>>> = scalar(
+export const stringMap: GoType<Readonly<Record<string, string>>> = goType(
   mapName,
   {},
   { type: 'object', additionalProperties: mapItem.schema },
@@ -224,7 +299,7 @@ export const stringMap: GoType<Readonly<Record<string, string>>> = scalar(
       try {
         entries.push([key, mapItem.read(item, reading)]);
       } catch (error) {
-        if (skipsMismatch(reading, error)) continue;
+        if (trySkipMismatch(reading, error)) continue;
         throw withPathPart(key, false, error);
       }
     }
@@ -262,7 +337,7 @@ export const pointer = <T>(type: GoType<T>, since = 0): StructField<T, false> =>
 /** Declares a field that is left out if it is absent, zero or empty. */
 export const omitEmpty = <T>(type: GoType<T>, since = 0): StructField<T, false> => ({
   type,
-  keep: 'full',
+  keep: 'nonEmpty',
   absent: undefined,
   since,
 });
@@ -277,14 +352,18 @@ function isEmpty(value: unknown): boolean {
 /** Returns the type of a Go struct. `name` includes its package, e.g. `swarm.TaskSpec`. */
 export function struct<const F extends Fields>(name: string, fields: F): GoType<Decoded<F>> {
   const declaredFields = Object.entries(fields).map(([key, field]) => ({ key, field }));
-  const byName = new Map<string, number>();
-  for (const [i, { key }] of declaredFields.entries()) byName.set(key.toLowerCase(), i).set(key, i);
+  // Each field's position is found by its exact name, and by its name in lower case.
+  const positions = new Map<string, number>();
+  for (const [i, { key }] of declaredFields.entries()) {
+    positions.set(key.toLowerCase(), i);
+    positions.set(key, i);
+  }
 
   function read(value: unknown, reading: DecodeState): Decoded<F> {
     const source = objectOf(value, name);
-    const found: unknown[] = [];
+    const valuesByPosition: unknown[] = [];
     for (const key of Object.keys(source)) {
-      const i = byName.get(key) ?? byName.get(key.toLowerCase());
+      const i = positions.get(key) ?? positions.get(key.toLowerCase());
       const item = source[key];
       if (i === undefined || item === undefined) continue;
       const field = declaredFields[i]?.field as StructField<unknown>;
@@ -296,22 +375,23 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
       addSize(reading, key.length);
       try {
         const decoded = field.type.read(item, reading);
-        if (field.since <= reading.minor) found[i] = decoded;
+        if (field.since <= reading.minor) valuesByPosition[i] = decoded;
       } catch (error) {
-        if (!skipsMismatch(reading, error)) throw withPathPart(key, false, error);
+        if (!trySkipMismatch(reading, error)) throw withPathPart(key, false, error);
       }
     }
-    return assemble(found);
+    return assemble(valuesByPosition);
   }
 
-  function assemble(found: readonly unknown[]): Decoded<F> {
+  /** Builds the result with its fields in declared order, and applies each field's `keep` rule. */
+  function assemble(valuesByPosition: readonly unknown[]): Decoded<F> {
     const out: Record<string, unknown> = {};
     for (let i = 0; i < declaredFields.length; i++) {
       const { key, field } = declaredFields[i] as (typeof declaredFields)[number];
-      const value = found[i];
+      const value = valuesByPosition[i];
       if (value === undefined) {
         if (field.keep === 'always') out[key] = field.absent;
-      } else if (field.keep !== 'full' || !isEmpty(value)) out[key] = value;
+      } else if (field.keep !== 'nonEmpty' || !isEmpty(value)) out[key] = value;
     }
     return out as Decoded<F>;
   }
@@ -321,64 +401,4 @@ export function struct<const F extends Fields>(name: string, fields: F): GoType<
   );
   const schema = { type: 'object', title: name, properties } as const;
   return { name, zero: assemble([]), schema, read };
-}
-
-const minorOf = (apiVersion: string): number => {
-  const minor = Number(apiVersion.split('.')[1]);
-  return Number.isInteger(minor) ? minor : Number.POSITIVE_INFINITY;
-};
-
-/**
- * Decodes a request body. `apiVersion` is like `1.51`, or '' for the newest.
- * Throws the daemon's `invalid JSON: …` on wrong types, and Swarm's text for an object that is too large to store.
- */
-export function decode<T>(type: GoType<T>, input: unknown, apiVersion = ''): T {
-  if (input === null || input === undefined) return type.zero;
-  try {
-    return type.read(input, { minor: minorOf(apiVersion), bytes: 0 });
-  } catch (error) {
-    if (!(error instanceof Mismatch)) throw error;
-    const path = [type.name.slice(type.name.indexOf('.') + 1), ...error.path].join('.');
-    const where =
-      error.path.length === 0 ? 'Go value' : error.inList ? path : `Go struct field ${path}`;
-    throw daemonFault(
-      'InvalidArgument',
-      `invalid JSON: json: cannot unmarshal ${error.got} into ${where} of type ${error.wanted}`,
-    );
-  }
-}
-
-/** Returns a lenient reader for stored values, which drops the parts of a wrong type. A valid value is returned unchanged, and cached. */
-export function readerOf<T extends object>(type: GoType<T>): (value: unknown) => T {
-  const known = new WeakSet<object>();
-  return (value) => {
-    if (typeof value !== 'object' || value === null) return type.zero;
-    if (known.has(value)) return value as T;
-    // Stored values keep the fields of all API versions, and the size limit does not apply to them.
-    const reading = {
-      minor: Number.POSITIVE_INFINITY,
-      bytes: Number.NEGATIVE_INFINITY,
-      skipped: 0,
-    };
-    try {
-      const read = type.read(value, reading);
-      if (reading.skipped > 0 || !equalsDecoded(value, read)) return read;
-      known.add(value);
-      return value as T;
-    } catch (error) {
-      if (error instanceof Mismatch) return type.zero;
-      throw error;
-    }
-  };
-}
-
-/** Reports whether the value equals the decoded one, which means that nothing was null, missing or spelled differently. */
-function equalsDecoded(value: unknown, read: unknown): boolean {
-  if (typeof read !== 'object' || read === null) return value === read;
-  if (typeof value !== 'object' || value === null) return false;
-  const original = value as Readonly<Record<string, unknown>>;
-  const parts = read as typeof original;
-  return Object.keys(parts).every(
-    (key) => Object.hasOwn(original, key) && equalsDecoded(original[key], parts[key]),
-  );
 }

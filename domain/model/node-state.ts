@@ -13,21 +13,20 @@ export const isGivenUp = ({ status, heldUntil }: Node): boolean =>
  * Returns why and since when a node is down. Returns undefined if it is not down, has left the swarm, is blocked, or was given up by a
  * leader of version 0.2.
  */
-export function absenceOf({
-  status,
-  absence,
-  heldUntil,
-  stoppedAt,
-  engineAwaySince,
-  meta,
-}: Node): Absence | undefined {
+export function absenceOf(node: Node): Absence | undefined {
+  const { status, absence, heldUntil } = node;
   if (status.state !== 'down') return undefined;
   // `heldUntil` is when the next task's grace period ends. The stored absence is current only if it has the same value as the node.
   if (absence !== undefined && absence.heldUntil === heldUntil) return absence;
   if (heldUntil === undefined) return undefined;
   // A leader of version 0.2 began this grace period without recording an absence, so one is derived from the other fields.
-  const reason = engineAwaySince ? 'engine-away' : stoppedAt ? 'daemon-stopped' : 'mass-failure';
-  return { reason, since: meta.updatedAt, until: heldUntil };
+  return { reason: derivedAbsenceReason(node), since: node.meta.updatedAt, until: heldUntil };
+}
+
+function derivedAbsenceReason({ engineAwaySince, stoppedAt }: Node): Absence['reason'] {
+  if (engineAwaySince) return 'engine-away';
+  if (stoppedAt) return 'daemon-stopped';
+  return 'mass-failure';
 }
 
 /** Returns when a node that is down was last known to work, ms; undefined if it is not down. */
@@ -47,7 +46,10 @@ export const isNewlyLost = (
   task: Task,
 ): boolean => isLostWith(after, task) && !isLostWith(before, task);
 
-/** Returns until when other work waits for a node that is down, ms. A long grace period keeps a task, but delays nothing else. */
+/**
+ * Returns until when other work waits for a node that is down, ms, or 0 once the node is given up. It assumes the default grace period,
+ * because a longer one from a label is only meant to keep tasks on the node, and must not delay other work.
+ */
 export function expectedUntil(node: Node): number {
   const { until = 0, graceFrom = Number.NEGATIVE_INFINITY } = absenceOf(node) ?? {};
   return isGivenUp(node) ? 0 : Math.max(until, graceFrom + limits.outageGraceMs);
@@ -61,7 +63,10 @@ export const isSchedulable = ({ status, spec }: Node): boolean =>
 export const isInStopGrace = (node: Node): boolean =>
   node.stoppedAt !== undefined && node.engineAwaySince === undefined && !isGivenUp(node);
 
-/** Reports whether the host or the containers of a stopped daemon do not respond to probes. */
+/**
+ * Reports whether the host or the containers of a stopped daemon do not respond to probes. It is false if either time is absent, or if
+ * the unanswered probe dates from before the present stop.
+ */
 export const isUnresponsive = ({ unansweredAt = -Infinity, stoppedAt = Infinity }: Node): boolean =>
   unansweredAt >= stoppedAt;
 
@@ -79,9 +84,12 @@ export const isUnreachable = (node: Node | undefined): boolean =>
   node.unreachableAt >= (absenceOf(node)?.since ?? 0);
 
 /** Reports whether clients may be sent to the node's tasks. */
-export const takesClients = (node: Node | undefined): boolean =>
-  node !== undefined &&
-  (node.status.state !== 'down' || (isInStopGrace(node) && !isUnresponsive(node)));
+export function takesClients(node: Node | undefined): boolean {
+  if (node === undefined) return false;
+  if (node.status.state !== 'down') return true;
+  // Containers keep serving while only their node's daemon is stopped, unless probes show otherwise.
+  return isInStopGrace(node) && !isUnresponsive(node);
+}
 
 /** Reports whether the node is down, or has been removed. */
 export const isDown = (node: Node | undefined): boolean =>

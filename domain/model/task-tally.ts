@@ -18,23 +18,30 @@ export function taskTally(
   tasks: Iterable<Task>,
 ): Record<'RunningTasks' | 'DesiredTasks' | 'CompletedTasks', number> {
   const isOfJob = isJob({ spec: { Mode } });
-  const complete = new Set<number | string>();
+  // This is a set, because a slot may have two completed tasks if the node of the first was lost for a while.
+  const completedSlots = new Set<number | string>();
   let running = 0;
   let wanted = 0;
   for (const task of tasks) {
     if (isOfJob && task.run !== jobRunOf(service)) continue;
     // `plainFields` returns undefined if a damaged record's status is not an object.
     const { state, reason } = plainFields(task.status) ?? {};
-    if (state === 'running' && reason !== 'unhealthy' && !task.isStranded) running += 1;
-    // a slot may have two finished tasks if the node of the first was lost for a while
-    if (state === 'complete') complete.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
-    if (Mode.Global && task.isStranded) continue;
-    if (isOfJob ? task.desired === 'complete' && state !== 'complete' : task.desired === 'running')
-      wanted += 1;
+
+    const isRunning = state === 'running' && reason !== 'unhealthy' && !task.isStranded;
+    if (isRunning) running += 1;
+
+    const isComplete = state === 'complete';
+    if (isComplete) completedSlots.add(Mode.GlobalJob === undefined ? task.slot : task.nodeId);
+
+    const isStrandedGlobalTask = Mode.Global && task.isStranded;
+    const shouldRun = isOfJob
+      ? task.desired === 'complete' && !isComplete
+      : task.desired === 'running';
+    if (shouldRun && !isStrandedGlobalTask) wanted += 1;
   }
   return {
     RunningTasks: running,
     DesiredTasks: Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.MaxConcurrent ?? wanted,
-    CompletedTasks: isOfJob ? complete.size : 0,
+    CompletedTasks: isOfJob ? completedSlots.size : 0,
   };
 }

@@ -1,17 +1,18 @@
 import { limits } from '../common/limits.ts';
 
 /**
- * Measures the log since the last checkpoint, in records and in bytes, because the size of records varies.
+ * Tells a manager when to write a checkpoint, and how many of the newest records (the "tail") stay in the log afterwards as history.
+ * Both are limited in records and in bytes, because the size of records varies.
  */
 export class LogWeight {
+  /** The number of records after which a checkpoint is due. */
   readonly #everyRecords: number;
-  #records = 0;
-  #bytes = 0;
-  /** Size of the last checkpoint, bytes. */
-  #stateBytes = 0;
-  /** Sizes of the newest records, bytes, oldest first. Those before `#first` no longer count. */
-  #tail: number[] = [];
-  #first = 0;
+  #recordsSinceCheckpoint = 0;
+  #bytesSinceCheckpoint = 0;
+  #lastCheckpointBytes = 0;
+  /** Sizes of the newest records, bytes, oldest first. Those from `#tailStart` on are the tail, and `#tailBytes` is their sum. */
+  #recordSizes: number[] = [];
+  #tailStart = 0;
   #tailBytes = 0;
 
   constructor(everyRecords: number) {
@@ -20,15 +21,11 @@ export class LogWeight {
 
   /** Counts a new log record of this size. */
   add(bytes: number): void {
-    this.#records += 1;
-    this.#bytes += bytes;
-    this.#tail.push(bytes);
+    this.#recordsSinceCheckpoint += 1;
+    this.#bytesSinceCheckpoint += bytes;
+    this.#recordSizes.push(bytes);
     this.#tailBytes += bytes;
-    while (this.tailRecords > limits.logTailRecordsRetained || this.#isTailLarge)
-      this.#tailBytes -= this.#tail[this.#first++] ?? 0;
-    if (this.#first < limits.logTailRecordsRetained) return;
-    this.#tail = this.#tail.slice(this.#first);
-    this.#first = 0;
+    this.#trimTail();
   }
 
   /**
@@ -36,20 +33,34 @@ export class LogWeight {
    * double the amount written.
    */
   get isDue(): boolean {
-    const bytes = Math.max(limits.checkpointEveryBytes, this.#stateBytes);
-    return this.#records >= this.#everyRecords || this.#bytes >= bytes;
+    const bytes = Math.max(limits.checkpointEveryBytes, this.#lastCheckpointBytes);
+    return (
+      this.#recordsSinceCheckpoint >= this.#everyRecords || this.#bytesSinceCheckpoint >= bytes
+    );
   }
 
   /** Restarts the count after a checkpoint of this size was written. */
   begin(bytes: number): void {
-    this.#records = 0;
-    this.#bytes = 0;
-    this.#stateBytes = bytes;
+    this.#recordsSinceCheckpoint = 0;
+    this.#bytesSinceCheckpoint = 0;
+    this.#lastCheckpointBytes = bytes;
   }
 
   /** How many of the newest records stay in the log after a checkpoint. */
   get tailRecords(): number {
-    return this.#tail.length - this.#first;
+    return this.#recordSizes.length - this.#tailStart;
+  }
+
+  /** Drops the oldest records from the tail until it is within its limits. */
+  #trimTail(): void {
+    while (this.tailRecords > limits.logTailRecordsRetained || this.#isTailLarge) {
+      this.#tailBytes -= this.#recordSizes[this.#tailStart] ?? 0;
+      this.#tailStart += 1;
+    }
+    // Dropped sizes leave the array in batches, so that adding a record does not copy it each time.
+    if (this.#tailStart < limits.logTailRecordsRetained) return;
+    this.#recordSizes = this.#recordSizes.slice(this.#tailStart);
+    this.#tailStart = 0;
   }
 
   get #isTailLarge(): boolean {

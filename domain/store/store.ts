@@ -16,76 +16,62 @@ import { Collection } from './collection.ts';
 import { assertSuccession } from './succession.ts';
 import type { View } from './view.ts';
 
-/** Returns an object's metadata after a change. Nodes and services also record the version that last wrote their spec. */
-function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): Meta {
-  const meta = {
-    version: tx.index,
-    createdAt: before?.createdAt ?? tx.at,
-    updatedAt: tx.at,
-  };
-  if (!table[change.kind].hasVersionOfSpec) return meta;
-  const writesSpec = change.op !== 'patch' || 'spec' in change.fields;
-  return { ...meta, versionOfSpec: writesSpec ? tx.index : (before?.versionOfSpec ?? tx.index) };
-}
-
-/** Applies a patch, and removes the fields that it sets to undefined. It avoids `delete`, which makes V8 use a slow hash table. */
-function patched(before: object | undefined, fields: object, meta: Meta): object {
-  const after = { ...before, ...fields, meta };
-  return Object.values(fields).includes(undefined) ? compact(after) : after;
-}
-
 type Collections = { readonly [K in Kind]: Collection<ObjectOf[K], IndexOf<K>> };
 
-/** The state: immutable objects in indexed collections. It changes only by `apply`, in log order. */
+/**
+ * The swarm's state in memory: immutable objects, in one indexed collection for each kind. A manager's store changes only by `apply`,
+ * in log order. The leader uses `extend` on a copy, so that each decision sees the changes that are not committed yet.
+ */
 export class Store implements View {
+  /** The log index of the last transaction that was applied. */
   #index = 0;
-  readonly #all = ofKinds<Collections>((kind) => new Collection<never, never>(table[kind]));
+  readonly #collections = ofKinds<Collections>((kind) => new Collection<never, never>(table[kind]));
 
   get index(): number {
     return this.#index;
   }
   get<K extends Kind>(kind: K, id: string): ObjectOf[K] | undefined {
-    return this.#all[kind].get(id);
+    return this.#collections[kind].get(id);
   }
   list<K extends Kind>(kind: K): Iterable<ObjectOf[K]> {
-    return this.#all[kind].all();
+    return this.#collections[kind].all();
   }
   where<K extends Kind>(kind: K, index: IndexOf<K>, key: string): Iterable<ObjectOf[K]> {
-    return this.#all[kind].where(index, key);
+    return this.#collections[kind].where(index, key);
   }
   count(kind: Kind): number {
-    return this.#all[kind].size;
+    return this.#collections[kind].size;
   }
   cluster(): Cluster | undefined {
-    return first(this.#all.cluster.all());
+    return first(this.#collections.cluster.all());
   }
   node(id: string): Node | undefined {
-    return this.#all.node.get(id);
+    return this.#collections.node.get(id);
   }
   managers(): Iterable<Node> {
-    return this.#all.node.where('role', 'manager');
+    return this.#collections.node.where('role', 'manager');
   }
   service(id: string): Service | undefined {
-    return this.#all.service.get(id);
+    return this.#collections.service.get(id);
   }
   serviceByName(name: string): Service | undefined {
-    return first(this.#all.service.where('name', name.toLowerCase()));
+    return first(this.#collections.service.where('name', name.toLowerCase()));
   }
   task(id: string): Task | undefined {
-    return this.#all.task.get(id);
+    return this.#collections.task.get(id);
   }
   tasksOfService(serviceId: string): Iterable<Task> {
-    return this.#all.task.where('service', serviceId);
+    return this.#collections.task.where('service', serviceId);
   }
   tasksOfNode(nodeId: string): Iterable<Task> {
-    return this.#all.task.where('node', nodeId);
+    return this.#collections.task.where('node', nodeId);
   }
 
   /** Applies one transaction. Throws on an old index or an impossible change, which mean that the log or a decision is wrong. */
   apply(tx: Transaction): Applied[] {
     assert(tx.index > this.#index, `transaction ${tx.index} is not after ${this.#index}`);
     this.#index = tx.index;
-    return tx.changes.map((change) => this.#change(change, tx));
+    return tx.changes.map((change) => this.#applyChange(change, tx));
   }
 
   /**
@@ -96,7 +82,7 @@ export class Store implements View {
     assert(tx.index >= this.#index, `transaction ${tx.index} is before ${this.#index}`);
     this.#index = tx.index;
     return tx.changes.map((change) => {
-      const applied = this.#change(change, tx);
+      const applied = this.#applyChange(change, tx);
       assertSuccession(applied);
       return applied;
     });
@@ -108,7 +94,7 @@ export class Store implements View {
 
   /** Returns all objects by kind, in the order of insertion. This is the content of a checkpoint. */
   dump(): Objects {
-    return ofKinds((kind) => [...this.#all[kind].all()]);
+    return ofKinds((kind) => [...this.#collections[kind].all()]);
   }
 
   /** Returns a mutable copy of a view, for decisions that build on their own changes. */
@@ -127,12 +113,12 @@ export class Store implements View {
     return store;
   }
 
-  #change(change: Change, tx: Transaction): Applied {
-    if (change.op === 'create') return this.#change(this.#withTemplate(change), tx);
+  #applyChange(change: Change, tx: Transaction): Applied {
+    if (change.op === 'create') return this.#applyChange(this.#withTemplate(change), tx);
     const id = change.op === 'put' ? change.object.id : change.id;
-    const before = this.#all[change.kind].get(id);
+    const before = this.#collections[change.kind].get(id);
     if (change.op === 'delete') {
-      if (before !== undefined) this.#all[change.kind].delete(before as never);
+      if (before !== undefined) this.#collections[change.kind].delete(before as never);
       return { kind: change.kind, id, before, after: undefined } as Applied;
     }
     assert(change.op === 'put' || before !== undefined, `patch of a missing ${change.kind} ${id}`);
@@ -145,7 +131,7 @@ export class Store implements View {
 
   /** Expands a `create` into a `put` by adding the fields from the service's spec. All tasks of one version share that spec object. */
   #withTemplate({ object }: CreateTask): Change {
-    const service = this.#all.service.get(object.serviceId);
+    const service = this.#collections.service.get(object.serviceId);
     assert(
       service !== undefined && service.specVersion === object.specVersion,
       `task ${object.id} has an outdated version of service ${object.serviceId}`,
@@ -154,8 +140,26 @@ export class Store implements View {
   }
 
   #set(kind: Kind, object: object): void {
-    this.#all[kind].set(object as never);
+    this.#collections[kind].set(object as never);
   }
+}
+
+/** Returns an object's metadata after a change. Nodes and services also record the version that last wrote their spec. */
+function metaAfter(change: Change, before: Meta | undefined, tx: Transaction): Meta {
+  const meta = {
+    version: tx.index,
+    createdAt: before?.createdAt ?? tx.at,
+    updatedAt: tx.at,
+  };
+  if (!table[change.kind].hasVersionOfSpec) return meta;
+  const writesSpec = change.op !== 'patch' || 'spec' in change.fields;
+  return { ...meta, versionOfSpec: writesSpec ? tx.index : (before?.versionOfSpec ?? tx.index) };
+}
+
+/** Applies a patch, and removes the fields that it sets to undefined. It avoids `delete`, which makes V8 use a slow hash table. */
+function patched(before: object | undefined, fields: object, meta: Meta): object {
+  const after = { ...before, ...fields, meta };
+  return Object.values(fields).includes(undefined) ? compact(after) : after;
 }
 
 function first<T>(all: Iterable<T>): T | undefined {
