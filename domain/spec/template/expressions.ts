@@ -1,4 +1,9 @@
-/** Evaluates the contents of actions: pipelines, fields, variables and calls of functions. */
+/**
+ * Evaluates the contents of a template's actions, which are the parts from `{{` to `}}`.
+ *
+ * An action holds a "pipeline", such as `.Task.Slot | printf "%s-db"`. Its stages are "commands", and a command is a list of "operands":
+ * a value, or a function with its arguments. Each command's result is piped into the next one as its last argument.
+ */
 import { quote } from '../go-text.ts';
 import type { TemplateBudget } from './budget.ts';
 import { CallError, TemplateError } from './error.ts';
@@ -45,9 +50,10 @@ export class Expressions {
     let value: Piped = nothing;
     for (const command of pipeline.commands) value = this.#command(command, value, dot);
     const result = value === nothing ? undefined : value;
-    for (const name of pipeline.variables)
+    for (const name of pipeline.variables) {
       if (pipeline.isAssignment) this.variable(name).value = result;
       else this.variables.push({ name, value: result });
+    }
     return result;
   }
 
@@ -65,14 +71,25 @@ export class Expressions {
     const [head, ...args] = command.operands as [Operand, ...Operand[]];
     this.#budget.spend(0);
     const hasArguments = args.length > 0 || piped !== nothing;
-    if (head.kind === 'chain') return this.#chain(head, dot, hasArguments);
-    if (head.kind === 'variable') return this.#variableFields(head, hasArguments);
-    if (head.kind === 'pipeline' && !hasArguments) return this.pipeline(head.pipeline, dot);
-    if (head.kind !== 'pipeline') this.node = head;
-    if (head.kind === 'function') return this.#call(head.name, args, piped, dot, command);
-    if (head.kind === 'field') return this.#fields(dot, head.names, hasArguments);
-    if (hasArguments) throw this.#notFunction(head);
-    return this.#literal(head, dot);
+    switch (head.kind) {
+      case 'chain':
+        return this.#chain(head, dot, hasArguments);
+      case 'variable':
+        return this.#variableFields(head, hasArguments);
+      case 'pipeline':
+        if (hasArguments) throw this.#notFunction(head);
+        return this.pipeline(head.pipeline, dot);
+      case 'function':
+        this.node = head;
+        return this.#call(head.name, args, piped, dot, command);
+      case 'field':
+        this.node = head;
+        return this.#fields(dot, head.names, hasArguments);
+      default:
+        this.node = head;
+        if (hasArguments) throw this.#notFunction(head);
+        return this.#literal(head, dot);
+    }
   }
 
   #notFunction = ({ text }: Placed): TemplateError =>
@@ -108,6 +125,7 @@ export class Expressions {
     return this.#fields(value, node.names, hasArguments);
   }
 
+  /** Follows a path of fields, such as `.Node.Platform.OS`. Arguments would belong to the last field, which then refuses them. */
   #fields(value: Any, names: readonly string[], hasArguments: boolean): Any {
     let found = value;
     for (const [i, name] of names.entries())
@@ -133,15 +151,17 @@ export class Expressions {
 
   // ------------------------------------------------------------------------------ functions
 
+  /** Calls a function: checks the number of arguments, evaluates them, charges their size to the budget, and runs it. */
   #call(name: string, args: readonly Operand[], piped: Piped, dot: Any, node: Placed): Any {
     const given = args.length + (piped === nothing ? 0 : 1);
     if (name === 'call') return this.#callValue(args, piped, dot, node);
     const called = this.#functions[name] as TemplateFunction;
     this.#checkCount(name, called, given, args.length);
     if (name === 'and' || name === 'or') return this.#shortCircuit(name === 'or', args, piped, dot);
-    const parameter = (i: number) => called.parameters[i] ?? called.more ?? 'any';
-    const values = args.map((arg, i) => this.#argument(arg, parameter(i), dot));
-    if (piped !== nothing) values.push(this.#typed(piped, parameter(args.length)));
+    const parameterType = (i: number): 'string' | 'any' =>
+      called.parameters[i] ?? called.more ?? 'any';
+    const values = args.map((arg, i) => this.#argument(arg, parameterType(i), dot));
+    if (piped !== nothing) values.push(this.#typed(piped, parameterType(args.length)));
     for (const value of values)
       this.#budget.spend(value?.kind === 'string' ? value.value.length : 0);
     try {
@@ -167,7 +187,8 @@ export class Expressions {
     const given = args.length + (piped === nothing ? 0 : 1);
     if (given === 0) throw this.error('wrong number of args for call: want at least 1 got 0');
     const values = args.map((arg) => this.#argument(arg, 'any', dot));
-    const callee = args.length > 0 ? values[0] : piped === nothing ? undefined : piped;
+    if (piped !== nothing) values.push(piped);
+    const [callee] = values;
     this.node = node;
     if (callee === undefined) throw this.error('error calling call: call of nil');
     const shown = callee.kind === 'string' ? callee.value : `<${typeOf(callee)} Value>`;
@@ -185,6 +206,7 @@ export class Expressions {
     return piped === nothing ? value : piped;
   }
 
+  /** Evaluates an operand for a parameter of this type, and throws if it does not fit. */
   #argument(node: Operand, parameter: 'string' | 'any', dot: Any): Any {
     this.node = node;
     if (node.kind === 'nil') {

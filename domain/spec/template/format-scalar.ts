@@ -16,23 +16,37 @@ export interface Directive {
   readonly fieldNames?: boolean;
 }
 
-const has = ({ flags }: Directive, flag: string): boolean => flags.includes(flag);
+const hasFlag = ({ flags }: Directive, flag: string): boolean => flags.includes(flag);
+
+/** Returns the sign of a number that is not negative, which only the flags `+` and space ask for. */
+function positiveSign(format: Directive): string {
+  if (hasFlag(format, '+')) return '+';
+  return hasFlag(format, ' ') ? ' ' : '';
+}
 
 /** Pads a text to the directive's width, in characters. The flag `0` pads with zeros, and `-` pads on the right. */
-export function pad(text: string, format: Directive, allowsZeros = true): string {
+export function pad(text: string, format: Directive): string {
+  return padWith(hasFlag(format, '0') ? '0' : ' ', text, format);
+}
+
+/** Pads a text without regard to the flag `0`, for numbers whose zeros belong after the sign or prefix. */
+const padWithSpaces = (text: string, format: Directive): string => padWith(' ', text, format);
+
+function padWith(leftFill: string, text: string, format: Directive): string {
   const missing = (format.width ?? 0) - charactersOf(text).length;
   if (missing <= 0) return text;
-  if (has(format, '-')) return text + ' '.repeat(missing);
-  return (allowsZeros && has(format, '0') ? '0' : ' ').repeat(missing) + text;
+  if (hasFlag(format, '-')) return text + ' '.repeat(missing);
+  return leftFill.repeat(missing) + text;
 }
 
 const hex = (byte: number): string => byte.toString(16).padStart(2, '0');
 
+/** Formats a text's bytes in hexadecimal. The flag space separates the bytes, and `#` adds `0x`. */
 function formatHex(text: string, verb: 'x' | 'X', format: Directive): string {
   const { precision } = format;
   const bytes = Array.from(utf8Bytes(text).slice(0, precision), hex);
-  const prefix = has(format, '#') && bytes.length > 0 ? '0x' : '';
-  const joined = has(format, ' ')
+  const prefix = hasFlag(format, '#') && bytes.length > 0 ? '0x' : '';
+  const joined = hasFlag(format, ' ')
     ? bytes.map((byte) => prefix + byte).join(' ')
     : prefix + bytes.join('');
   return pad(verb === 'X' ? joined.toUpperCase() : joined, format);
@@ -48,8 +62,8 @@ const asciiOnly = (quoted: string): string =>
   });
 
 function formatQuoted(text: string, format: Directive): string {
-  if (has(format, '#') && canBackquote(text)) return pad(`\`${text}\``, format);
-  return pad(has(format, '+') ? asciiOnly(quote(text)) : quote(text), format);
+  if (hasFlag(format, '#') && canBackquote(text)) return pad(`\`${text}\``, format);
+  return pad(hasFlag(format, '+') ? asciiOnly(quote(text)) : quote(text), format);
 }
 
 /** Formats a string, or returns undefined if the verb does not apply to strings. */
@@ -74,20 +88,23 @@ export function formatString(whole: string, verb: string, format: Directive): st
 const bases: Readonly<Record<string, number>> = { b: 2, o: 8, O: 8, d: 10, v: 10, x: 16, X: 16 };
 const prefixes: Readonly<Record<string, string>> = { b: '0b', o: '0', x: '0x', X: '0X' };
 
-function digitsOf(size: bigint, verb: string, format: Directive, signs: number): string {
-  let digits = size.toString(bases[verb]);
+/** Returns a number's digits, with the leading zeros that the precision, or else the flag `0`, asks for. */
+function digitsOf(magnitude: bigint, verb: string, format: Directive, signLength: number): string {
+  let digits = magnitude.toString(bases[verb]);
   if (verb === 'X') digits = digits.toUpperCase();
-  const fillsWithZeros = has(format, '0') && !has(format, '-') && format.width !== undefined;
-  const length = format.precision ?? (fillsWithZeros ? (format.width ?? 0) - signs : 0);
+  const fillsWithZeros =
+    hasFlag(format, '0') && !hasFlag(format, '-') && format.width !== undefined;
+  const length = format.precision ?? (fillsWithZeros ? (format.width ?? 0) - signLength : 0);
   return digits.padStart(length, '0');
 }
 
+/** Formats an integer as the character with that code point: bare for `%c`, and in single quotes for `%q`. */
 function formatCharacter(value: bigint, verb: string, format: Directive): string {
   const isRune = value >= 0n && value <= 0x10ffffn && !(value >= 0xd800n && value < 0xe000n);
   const character = String.fromCodePoint(isRune ? Number(value) : 0xfffd);
   if (verb === 'c') return pad(character, format);
   const single = quote(character).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'");
-  const ascii = has(format, '+') ? asciiOnly(single) : single;
+  const ascii = hasFlag(format, '+') ? asciiOnly(single) : single;
   return pad(`'${ascii}'`, format);
 }
 
@@ -103,29 +120,28 @@ export function formatInteger(
   const isGoSyntaxByte = format.goSyntax === true && type === 'uint8';
   const shownVerb = isGoSyntaxByte ? 'x' : verb;
   if (format.precision === 0 && value === 0n) return ' '.repeat(format.width ?? 0);
-  const negative = value < 0n;
-  const plus = has(format, '+') ? '+' : has(format, ' ') ? ' ' : '';
-  const sign = negative ? '-' : plus;
-  const digits = digitsOf(negative ? -value : value, shownVerb, format, sign.length);
-  return pad(
-    sign + (isGoSyntaxByte ? '0x' : prefixOf(shownVerb, digits, format)) + digits,
-    format,
-    false,
-  );
+  const isNegative = value < 0n;
+  const sign = isNegative ? '-' : positiveSign(format);
+  const digits = digitsOf(isNegative ? -value : value, shownVerb, format, sign.length);
+  const prefix = isGoSyntaxByte ? '0x' : prefixOf(shownVerb, digits, format);
+  return padWithSpaces(sign + prefix + digits, format);
 }
 
+/** Returns the prefix that names the base, such as `0x`. Only `%O` and the flag `#` ask for one. */
 function prefixOf(verb: string, digits: string, format: Directive): string {
   if (verb === 'O') return '0o';
-  if (!has(format, '#') || (verb === 'o' && digits.startsWith('0'))) return '';
+  if (!hasFlag(format, '#') || (verb === 'o' && digits.startsWith('0'))) return '';
   return prefixes[verb] ?? '';
 }
 
+/** Formats an integer for `%U`, as `U+0041`. The flag `#` adds the character: `U+0041 'A'`. */
 function formatUnicode(value: bigint, format: Directive): string {
   const code = (value < 0n ? value + 2n ** 64n : value).toString(16).toUpperCase();
   const text = `U+${code.padStart(Math.max(4, format.precision ?? 4), '0')}`;
   const character = value >= 0n && value <= 0x10ffffn ? String.fromCodePoint(Number(value)) : '';
-  const shown = has(format, '#') && codePoint(character || '\0').includes("'");
-  return pad(shown ? `${text} '${character}'` : text, format, false);
+  // `codePoint` quotes a character only if it is printable.
+  const showsCharacter = hasFlag(format, '#') && codePoint(character || '\0').includes("'");
+  return padWithSpaces(showsCharacter ? `${text} '${character}'` : text, format);
 }
 
 /** Pads the exponent of a number in scientific notation to at least two digits, as Go does. */
@@ -146,22 +162,27 @@ function general(x: number, precision: number | undefined): string {
 
 /** Formats a float, or returns undefined if the verb does not apply to floats. Throws for `%x`, `%X` and `%b`, which are not supported. */
 export function formatFloat(value: number, verb: string, format: Directive): string | undefined {
-  const size = Math.abs(value);
-  const { precision } = format;
+  const text = unsignedFloatText(Math.abs(value), verb, format.precision);
+  if (text === undefined) return undefined;
+  const isNegative = value < 0 || Object.is(value, -0);
+  const sign = isNegative ? '-' : positiveSign(format);
+  const unsigned = verb === 'E' || verb === 'G' ? text.toUpperCase() : text;
+  const fillsWithZeros = hasFlag(format, '0') && !hasFlag(format, '-');
+  if (fillsWithZeros) return sign + unsigned.padStart((format.width ?? 0) - sign.length, '0');
+  return pad(sign + unsigned, format);
+}
+
+function unsignedFloatText(
+  magnitude: number,
+  verb: string,
+  precision: number | undefined,
+): string | undefined {
+  // JavaScript prints at most 100 decimal places.
   const places = Math.min(precision ?? 6, 100);
   const lower = verb.toLowerCase();
-  let text: string;
-  if (lower === 'e') text = exponential(size.toExponential(places));
-  else if (lower === 'f') text = size.toFixed(places);
-  else if (lower === 'g' || verb === 'v') text = general(size, precision);
-  else if (lower === 'x' || verb === 'b')
-    throw new CallError(unsupported(`%${verb} of a float is`));
-  else return undefined;
-  if (verb === 'E' || verb === 'G') text = text.toUpperCase();
-  const plus = has(format, '+') ? '+' : has(format, ' ') ? ' ' : '';
-  const sign = value < 0 || Object.is(value, -0) ? '-' : plus;
-  const isFilled = has(format, '0') && !has(format, '-');
-  return isFilled
-    ? sign + text.padStart((format.width ?? 0) - sign.length, '0')
-    : pad(sign + text, format);
+  if (lower === 'e') return exponential(magnitude.toExponential(places));
+  if (lower === 'f') return magnitude.toFixed(places);
+  if (lower === 'g' || verb === 'v') return general(magnitude, precision);
+  if (lower === 'x' || verb === 'b') throw new CallError(unsupported(`%${verb} of a float is`));
+  return undefined;
 }

@@ -1,4 +1,9 @@
-/** Go's fmt for the values of templates: Sprint, Sprintln and Sprintf. */
+/**
+ * Go's fmt for the values of templates: Sprint, Sprintln and Sprintf.
+ *
+ * A format consists of text and "directives" such as `%-8.2f`, whose last letter is the "verb". The verb `v` prints any value in its
+ * default form. A width or precision may be `*`, which takes it from an argument, and `[n]` selects the nth argument.
+ */
 import { limits } from '../../common/limits.ts';
 import { CallError, unsupported } from './error.ts';
 import { type Directive, formatFloat, formatInteger, formatString, pad } from './format-scalar.ts';
@@ -35,6 +40,28 @@ export function sprintln(values: readonly (Value | Nil)[]): string {
   return `${out.text}\n`;
 }
 
+/** Formats values like Go's `Sprintf`. As in Go, a wrong verb or argument count appears in the output, such as `%!d(MISSING)`. */
+export function sprintf(template: string, values: readonly (Value | Nil)[]): string {
+  const args = new Arguments(values);
+  const out = new Output();
+  let at = 0;
+  for (const match of template.matchAll(directive)) {
+    out.add(template.slice(at, match.index));
+    out.add(formatDirective(match, args));
+    at = match.index + match[0].length;
+  }
+  out.add(template.slice(at));
+  const extra = args.unused();
+  if (extra.length === 0) return out.text;
+  for (const [i, value] of extra.entries()) {
+    const separator = i === 0 ? '%!(EXTRA ' : ', ';
+    out.add(separator + (value === undefined ? '<nil>' : withTypeName(value)));
+  }
+  return `${out.text})`;
+}
+
+const withTypeName = (value: Value): string => `${typeOf(value)}=${show(value, 'v', noModifiers)}`;
+
 /** A directive: `%`, flags, width, precision, verb; an argument's number may stand before each of the last three. */
 const directive =
   /%([-+# 0]*)((?:\[[^\]]*\])?)(\*|\d+)?(?:(\.)((?:\[[^\]]*\])?)(\*|\d+)?)?((?:\[[^\]]*\])?)(.?)/gsu;
@@ -44,7 +71,7 @@ class Arguments {
   readonly #values: readonly (Value | Nil)[];
   #next = 0;
   #isReordered = false;
-  #isBad = false;
+  #hasBadIndex = false;
 
   constructor(values: readonly (Value | Nil)[]) {
     this.#values = values;
@@ -52,7 +79,7 @@ class Arguments {
 
   /** Starts the next directive, which an invalid index in the previous one does not affect. */
   begin(): void {
-    this.#isBad = false;
+    this.#hasBadIndex = false;
   }
 
   /** Applies an explicit index: `[n]` makes argument n the next one. */
@@ -61,18 +88,19 @@ class Arguments {
     this.#isReordered = true;
     const number = /^\[(\d+)\]$/.exec(index)?.[1];
     const wanted = Number(number ?? 0);
-    if (wanted < 1 || wanted > this.#values.length) this.#isBad = true;
+    if (wanted < 1 || wanted > this.#values.length) this.#hasBadIndex = true;
     else this.#next = wanted - 1;
   }
 
+  /** Consumes the next argument, or returns Go's word for why there is none. */
   take(): { readonly value: Value | Nil } | 'BADINDEX' | 'MISSING' {
-    if (this.#isBad) return 'BADINDEX';
+    if (this.#hasBadIndex) return 'BADINDEX';
     if (this.#next >= this.#values.length) return 'MISSING';
     return { value: this.#values[this.#next++] };
   }
 
   /** Returns the arguments that no directive has used. If any was selected by its index, none counts as unused. */
-  rest(): readonly (Value | Nil)[] {
+  unused(): readonly (Value | Nil)[] {
     return this.#isReordered ? [] : this.#values.slice(this.#next);
   }
 }
@@ -107,42 +135,25 @@ function formatDirective(match: readonly (string | undefined)[], args: Arguments
   args.selectIndex(precisionIndex);
   const precision = precisionText === undefined ? undefined : sizeOf(precisionText, args);
   args.selectIndex(valueIndex);
-  const bad =
-    (Number.isNaN(width) ? '%!(BADWIDTH)' : '') + (Number.isNaN(precision) ? '%!(BADPREC)' : '');
-  if (verb === '') return `${bad}%!(NOVERB)`;
-  if (verb === '%') return `${bad}%`;
+  let errors = '';
+  if (Number.isNaN(width)) errors += '%!(BADWIDTH)';
+  if (Number.isNaN(precision)) errors += '%!(BADPREC)';
+  if (verb === '') return `${errors}%!(NOVERB)`;
+  if (verb === '%') return `${errors}%`;
   const taken = args.take();
-  if (typeof taken === 'string') return `${bad}%!${verb}(${taken})`;
+  if (typeof taken === 'string') return `${errors}%!${verb}(${taken})`;
+  // A negative width, which only `*` can give, pads on the right like the flag `-`.
+  const isWidthNegative = width !== undefined && width < 0;
   const format: Directive = {
-    flags: width !== undefined && width < 0 ? `${flags}-` : flags,
+    flags: isWidthNegative ? `${flags}-` : flags,
     width: width === undefined || Number.isNaN(width) ? undefined : Math.abs(width),
     precision: point === undefined ? undefined : precisionOf(precision),
   };
-  return bad + show(taken.value, verb, formatOfVerb(format, verb));
+  return errors + show(taken.value, verb, formatOfVerb(format, verb));
 }
 
 /** Returns the precision after a point. A point alone means 0, and an invalid or negative precision means none. */
 const precisionOf = (precision = 0): number | undefined => (precision >= 0 ? precision : undefined);
-
-/** Formats values like Go's `Sprintf`. As in Go, a wrong verb or argument count appears in the output, such as `%!d(MISSING)`. */
-export function sprintf(template: string, values: readonly (Value | Nil)[]): string {
-  const args = new Arguments(values);
-  const out = new Output();
-  let at = 0;
-  for (const match of template.matchAll(directive)) {
-    out.add(template.slice(at, match.index));
-    out.add(formatDirective(match, args));
-    at = match.index + match[0].length;
-  }
-  out.add(template.slice(at));
-  const extra = args.rest();
-  if (extra.length === 0) return out.text;
-  for (const [i, value] of extra.entries())
-    out.add(`${i === 0 ? '%!(EXTRA ' : ', '}${value === undefined ? '<nil>' : typed(value)}`);
-  return `${out.text})`;
-}
-
-const typed = (value: Value): string => `${typeOf(value)}=${show(value, 'v', noModifiers)}`;
 
 /** Returns the directive to use for a verb. With `%v`, the flags `#` and `+` have a special meaning. */
 function formatOfVerb(format: Directive, verb: string): Directive {
@@ -174,6 +185,7 @@ function show(value: Value | Nil, verb: string, format: Directive, isInside = fa
   return text ?? badVerb(value, verb, format);
 }
 
+/** Formats a value by its kind. Returns undefined if the verb does not apply to that kind. */
 function showKind(value: Value, verb: string, format: Directive, isInside: boolean) {
   switch (value.kind) {
     case 'string':
@@ -184,20 +196,23 @@ function showKind(value: Value, verb: string, format: Directive, isInside: boole
       return formatInteger(value, verb, format);
     case 'float':
       return formatFloat(value.value, verb, format);
-    case 'map': {
-      const inner = sortedEntries(value.value).map(
-        ([k, v]) => `${show(string(k), verb, format, true)}:${show(string(v), verb, format, true)}`,
-      );
-      return format.goSyntax === true
-        ? `map[string]string{${inner.join(', ')}}`
-        : `map[${inner.join(' ')}]`;
-    }
+    case 'map':
+      return showMap(value, verb, format);
     case 'struct':
       return showStruct(value, verb, format);
     case 'pointer':
       if (verb === 'p' || isInside) throw new CallError(unsupported('addresses are'));
       return `&${showStruct(value.to, verb, format)}`;
   }
+}
+
+function showMap(map: Extract<Value, { kind: 'map' }>, verb: string, format: Directive): string {
+  const showText = (text: string): string => show(string(text), verb, format, true);
+  const entries = sortedEntries(map.value).map(
+    ([key, value]) => `${showText(key)}:${showText(value)}`,
+  );
+  if (format.goSyntax === true) return `map[string]string{${entries.join(', ')}}`;
+  return `map[${entries.join(' ')}]`;
 }
 
 function showStruct(value: Struct, verb: string, format: Directive): string {

@@ -1,4 +1,8 @@
-/** The functions of Go's text/template, and Swarm's `join`. What they throw is reported as an error of the call. */
+/**
+ * The functions that templates can call: those of Go's text/template, and Swarm's `join`. The table `functions` at the end of the file
+ * lists them by name. Their arguments are template values (`Any`), in which undefined is Go's nil. They throw a `CallError` with Go's
+ * text, and the evaluation adds the position of the call.
+ */
 import { CallError } from './error.ts';
 import { sprint, sprintf, sprintln } from './format.ts';
 import {
@@ -44,6 +48,7 @@ function indexOf(index: Any, end: number): number {
   return Number(index.value);
 }
 
+/** Implements `index X K1 K2 …`, which is `X[K1][K2]…`. A map yields the entry or '', and a string yields a byte. */
 function index([first, ...indexes]: readonly Any[]): Any {
   if (first === undefined) throw fail('index of untyped nil');
   let item: Value = first;
@@ -64,6 +69,7 @@ function indexOnce(item: Value, key: Any): Value {
   return { kind: 'int', type: 'uint8', value: BigInt(byte) };
 }
 
+/** Implements `slice X FROM TO`, which cuts a string at byte offsets. */
 function slice([first, ...indexes]: readonly Any[]): Any {
   if (first === undefined) throw fail('slice of untyped nil');
   const item = indirect(first) as Value;
@@ -88,19 +94,20 @@ function length([first]: readonly Any[]): Any {
 }
 
 /** The scalar kinds. A scalar can be compared only with a value of the same kind. */
-const basic: ReadonlySet<Value['kind']> = new Set(['bool', 'int', 'float', 'string']);
-const basicKind = (value: Any): Value['kind'] | undefined =>
-  value !== undefined && basic.has(value.kind) ? value.kind : undefined;
+const scalarKinds: ReadonlySet<Value['kind']> = new Set(['bool', 'int', 'float', 'string']);
+const scalarKindOf = (value: Any): Value['kind'] | undefined =>
+  value !== undefined && scalarKinds.has(value.kind) ? value.kind : undefined;
 
 const incompatible = (a: Value, b: Value): CallError =>
   fail(`incompatible types for comparison: ${typeOf(a)} and ${typeOf(b)}`);
 
 function isEqual(a: Any, b: Any): boolean {
   if (a === undefined || b === undefined) return a === b;
-  if (basicKind(a) !== basicKind(b)) throw incompatible(a, b);
+  if (scalarKindOf(a) !== scalarKindOf(b)) throw incompatible(a, b);
   if (a.kind === 'pointer' && b.kind === 'pointer') return a.to === b.to;
-  if ('value' in a && 'value' in b && a.kind !== 'map' && b.kind !== 'map')
-    return a.value === b.value;
+  const areScalars = 'value' in a && 'value' in b && a.kind !== 'map' && b.kind !== 'map';
+  if (areScalars) return a.value === b.value;
+  // Maps and structs remain. Go cannot compare a map, nor a struct that contains one.
   if (a.kind !== b.kind)
     throw fail(`non-comparable types ${sprint([a])}: ${typeOf(a)}, ${typeOf(b)}: ${sprint([b])}`);
   if (a.kind === 'map' || hasMap(a)) throw fail(`non-comparable type ${sprint([b])}: ${typeOf(b)}`);
@@ -110,24 +117,22 @@ function isEqual(a: Any, b: Any): boolean {
 const hasMap = (value: Value): boolean =>
   value.kind === 'struct' && [...value.fields.values()].some(({ kind }) => kind === 'map');
 
+/** Implements `eq`, which is true if the first argument equals any of the others. */
 function equal([first, ...others]: readonly Any[]): boolean {
   if (others.length === 0) throw fail('missing argument for comparison');
   return others.some((other) => isEqual(first, other));
 }
 
+/** Implements `lt`. Only two integers, two floats or two strings have an order. */
 function isLess([a, b]: readonly Any[]): boolean {
-  if (a === undefined || b === undefined || !basicKind(a) || !basicKind(b) || a.kind === 'bool')
-    throw notOrdered(a, b);
+  if (a === undefined || b === undefined || !scalarKindOf(a) || !scalarKindOf(b))
+    throw fail('invalid type for comparison');
   if (a.kind === 'int' && b.kind === 'int') return a.value < b.value;
   if (a.kind === 'float' && b.kind === 'float') return a.value < b.value;
   if (a.kind === 'string' && b.kind === 'string') return compareStrings(a.value, b.value) < 0;
+  if (a.kind === 'bool' && b.kind === 'bool') throw fail('invalid type for comparison');
   throw incompatible(a, b);
 }
-
-const notOrdered = (a: Any, b: Any): CallError =>
-  a !== undefined && b !== undefined && basicKind(a) && basicKind(b) && a.kind !== b.kind
-    ? incompatible(a, b)
-    : fail('invalid type for comparison');
 
 const isLessOrEqual = (args: readonly Any[]): boolean => isLess(args) || equal(args);
 

@@ -11,25 +11,31 @@ const simpleEscapes: Readonly<Record<string, number>> = {
   v: 11,
   '\\': 92,
 };
-/** A backslash with what belongs to it, or a run of other characters. */
+/** Matches one escape sequence (`\xFF`, `\377`, `\u00FF`, `\U000000FF` or `\n`), or a run of characters without a backslash. */
 const piece = /\\(?:x([\da-fA-F]{2})|([0-7]{3})|u([\da-fA-F]{4})|U([\da-fA-F]{8})|(.))|[^\\]+/gsuy;
 
 /** Returns the bytes of one piece of a quoted text. `delimiter` is the only quote that may be escaped. */
 function bytesOf(match: RegExpExecArray, delimiter: string): Uint8Array | undefined {
-  const [text, hex, octal, short, long, simple] = match;
-  const byte = hex === undefined ? octal && Number.parseInt(octal, 8) : Number.parseInt(hex, 16);
-  if (typeof byte === 'number') return byte > 255 ? undefined : Uint8Array.of(byte);
-  const rune = short ?? long;
-  if (rune !== undefined) {
-    const code = Number.parseInt(rune, 16);
-    const isSurrogate = code >= 0xd800 && code < 0xe000;
-    if (code > 0x10ffff || isSurrogate) return undefined;
-    return new TextEncoder().encode(String.fromCodePoint(code));
+  const [text, hex, octal, shortUnicode, longUnicode, escapedCharacter] = match;
+  if (hex !== undefined) return Uint8Array.of(Number.parseInt(hex, 16));
+  if (octal !== undefined) {
+    const byte = Number.parseInt(octal, 8);
+    return byte > 255 ? undefined : Uint8Array.of(byte);
   }
-  if (simple === undefined) return new TextEncoder().encode(text);
-  if (simple === delimiter) return new TextEncoder().encode(simple);
-  const code = Object.hasOwn(simpleEscapes, simple) ? simpleEscapes[simple] : undefined;
+  const unicode = shortUnicode ?? longUnicode;
+  if (unicode !== undefined) return bytesOfCodePoint(Number.parseInt(unicode, 16));
+  if (escapedCharacter === undefined) return new TextEncoder().encode(text);
+  if (escapedCharacter === delimiter) return new TextEncoder().encode(escapedCharacter);
+  const code = Object.hasOwn(simpleEscapes, escapedCharacter)
+    ? simpleEscapes[escapedCharacter]
+    : undefined;
   return code === undefined ? undefined : Uint8Array.of(code);
+}
+
+function bytesOfCodePoint(code: number): Uint8Array | undefined {
+  const isSurrogate = code >= 0xd800 && code < 0xe000;
+  if (code > 0x10ffff || isSurrogate) return undefined;
+  return new TextEncoder().encode(String.fromCodePoint(code));
 }
 
 /** Unquotes a text. Invalid UTF-8 becomes U+FFFD. */
@@ -38,9 +44,9 @@ function unescape(inside: string, delimiter: string): string | undefined {
   piece.lastIndex = 0;
   while (piece.lastIndex < inside.length) {
     const match = piece.exec(inside);
-    const some = match === null ? undefined : bytesOf(match, delimiter);
-    if (some === undefined) return undefined;
-    for (const byte of some) bytes.push(byte);
+    const pieceBytes = match === null ? undefined : bytesOf(match, delimiter);
+    if (pieceBytes === undefined) return undefined;
+    for (const byte of pieceBytes) bytes.push(byte);
   }
   return new TextDecoder().decode(Uint8Array.from(bytes));
 }
@@ -60,12 +66,15 @@ export function runeOf(source: string): NumberValue | BadRune {
   return { type: 'int', value: BigInt(first.codePointAt(0) ?? 0) };
 }
 
+// In all of Go's numbers, an underscore may separate digits.
 const digits = String.raw`\d(?:_?\d)*`;
+/** Captures the sign, and then the digits in one of four groups: hexadecimal, binary, octal or decimal. */
 const integer =
   /^([+-]?)(?:0[xX]((?:_?[\da-fA-F])+)|0[bB]((?:_?[01])+)|0(?:[oO]_?|_)?([0-7](?:_?[0-7])*)|(0|[1-9](?:_?\d)*))$/;
 const decimalFloat = new RegExp(
   `^[+-]?(?:${digits}(?:\\.(?:${digits})?)?|\\.${digits})(?:[eE][+-]?${digits})?$`,
 );
+/** Captures the sign, whole part, fraction and binary exponent of a number such as `0x1.8p3`. */
 const hexFloat =
   /^([+-]?)0[xX]((?:_?[\da-fA-F])*)(?:\.((?:[\da-fA-F]_?)*))?[pP]([+-]?\d(?:_?\d)*)$/;
 
@@ -73,8 +82,11 @@ function integerOf(source: string): bigint | undefined {
   const match = integer.exec(source);
   if (match === null) return undefined;
   const [, sign, hex, binary, octal, decimal] = match;
-  const prefix = hex ? '0x' : binary ? '0b' : octal ? '0o' : '';
-  const size = BigInt(prefix + (hex ?? binary ?? octal ?? decimal ?? '').replaceAll('_', ''));
+  let inJavaScript = decimal ?? '';
+  if (hex) inJavaScript = `0x${hex}`;
+  else if (binary) inJavaScript = `0b${binary}`;
+  else if (octal) inJavaScript = `0o${octal}`;
+  const size = BigInt(inJavaScript.replaceAll('_', ''));
   return sign === '-' ? -size : size;
 }
 
@@ -98,13 +110,16 @@ type BadNumber = 'integer overflow' | 'illegal number syntax';
 /** Parses a number in Go's syntax, or returns why it is invalid. One with a point or an exponent is a float, even if it is whole. */
 export function numberOf(source: string): NumberValue | BadNumber {
   const value = integerOf(source);
-  if (value !== undefined && value >= int64.min && value <= int64.max)
-    return { type: 'int', value };
-  if (value !== undefined && value > 0n && value <= int64.unsignedMax && !/^[+]/.test(source))
-    return { type: 'overflow' };
+  if (value !== undefined) {
+    if (value >= int64.min && value <= int64.max) return { type: 'int', value };
+    // Go's parser accepts an integer that fits only into a uint64. The error comes when the template uses it.
+    const fitsUint64 = value > 0n && value <= int64.unsignedMax && !source.startsWith('+');
+    if (fitsUint64) return { type: 'overflow' };
+  }
   const float = floatOf(source);
   if (float === undefined)
     return value === undefined ? 'illegal number syntax' : 'integer overflow';
   if (!Number.isFinite(float)) return 'illegal number syntax';
-  return /[.eEpP]/.test(source) ? { type: 'float64', value: float } : 'integer overflow';
+  const hasPointOrExponent = /[.eEpP]/.test(source);
+  return hasPointOrExponent ? { type: 'float64', value: float } : 'integer overflow';
 }
