@@ -30,20 +30,29 @@ function parseConstraint(text: string): Constraint {
   const value = text.slice(at + operator.length).trim();
   if (!keyPattern.test(key)) throw new Fault('Unknown', `key '${key}' is invalid`);
   if (!valuePattern.test(value)) throw new Fault('Unknown', `value '${value}' is invalid`);
-  const matchesAttributes = matcher(key, operator, value);
-  const [thisText, equalityText] = [
-    constraintText({ key, operator, value }),
-    constraintText({ key, operator: '==', value }),
-  ];
-  // A node that replaces a lost one also meets the constraints in its label `natswarm.satisfies` (see `satisfiesLabel`).
-  const matches: Matcher = (node) => {
-    const listed = node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/(?:(?<!\s)\s+)?,\s*/);
-    return listed === undefined
-      ? matchesAttributes(node)
-      : listed.includes(thisText) || (matchesAttributes(node) && !listed.includes(equalityText));
-  };
-  return { key, operator, value, matches };
+  return { key, operator, value, matches: constraintMatcher({ key, operator, value }) };
 }
+
+/**
+ * Returns the test of a constraint. A node meets it by its own attributes, unless the node replaces a lost one and its label
+ * `natswarm.satisfies` says otherwise.
+ */
+function constraintMatcher({ key, operator, value }: Omit<Constraint, 'matches'>): Matcher {
+  const matchesAttributes = attributeMatcher(key, operator, value);
+  const thisText = constraintText({ key, operator, value });
+  const equalityText = constraintText({ key, operator: '==', value });
+  return (node) => {
+    const listed = listedConstraintsOf(node);
+    if (listed === undefined) return matchesAttributes(node);
+    if (listed.includes(thisText)) return true;
+    // A node that lists `K==V` does not meet `K!=V`, whatever its own attributes are.
+    return matchesAttributes(node) && !listed.includes(equalityText);
+  };
+}
+
+/** Returns the comma-separated constraints in the node's label `natswarm.satisfies`, or undefined without that label. */
+const listedConstraintsOf = (node: Node): readonly string[] | undefined =>
+  node.spec?.Labels?.[satisfiesLabel]?.toLowerCase().split(/(?:(?<!\s)\s+)?,\s*/);
 
 /**
  * A node label that lists the constraints which the node meets because it replaces a lost one. With `K==V` in it, the node does not meet
@@ -64,23 +73,25 @@ export const nodeMatches = (constraints: readonly Constraint[], node: Node): boo
 
 type Matcher = Constraint['matches'];
 
-function matcher(key: string, operator: Constraint['operator'], value: string): Matcher {
+/** Returns the test of a constraint against the node's own attributes. */
+function attributeMatcher(key: string, operator: Constraint['operator'], value: string): Matcher {
   const wantsEqual = operator === '==';
   const isEqual = key.toLowerCase() === 'node.ip' ? addressEquals(value) : textEquals(key, value);
   // Unknown keys and invalid addresses parse, but match no node.
   if (isEqual === undefined) return () => false;
-  const name = nameIn(key.toLowerCase(), value);
+  const name = uniqueAttributeIn(key.toLowerCase(), value);
   if (name === undefined || !wantsEqual) return (node) => isEqual(node) === wantsEqual;
   // `==` does not match a hostname or address that another node had first (`borrowed`), so a node cannot attract tasks by copying a name.
   return (node) => isEqual(node) && node.borrowed?.includes(name) !== true;
 }
 
 /** Returns the attribute by which the constraint selects a single node, or undefined for labels and address ranges. */
-function nameIn(key: string, value: string): NodeName | undefined {
+function uniqueAttributeIn(key: string, value: string): NodeName | undefined {
   if (key === 'node.hostname') return 'hostname';
   return key === 'node.ip' && parseAddress(value) !== undefined ? 'addr' : undefined;
 }
 
+/** Returns a case-insensitive test of a node's attribute or label, or undefined for an unknown key. */
 function textEquals(key: string, value: string): Matcher | undefined {
   const read = readers.get(key.toLowerCase()) ?? labelReader(key);
   const lower = value.toLowerCase();

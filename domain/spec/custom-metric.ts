@@ -15,14 +15,16 @@ export const isMetricValue = (value: unknown): value is number =>
   Number.isFinite(value) && Number(value) >= 0;
 
 const samplesOf = (text: string, metric: string): readonly string[] =>
-  text.split('\n').flatMap((line) => {
-    if (!line.startsWith(metric)) return [];
-    const rest = line.slice(metric.length);
-    if (!/^[\s{]/.test(rest)) return [];
-    // labels may contain anything; a time may follow the value
-    const [value = ''] = rest
-      .slice(rest.lastIndexOf('}') + 1)
-      .trim()
-      .split(/\s+/);
-    return [value];
-  });
+  text.split('\n').flatMap((line) => sampleValueIn(line, metric) ?? []);
+
+/** Returns the value in a line such as `requests{path="/"} 12 1700000000`, or undefined if the line is not a sample of this metric. */
+function sampleValueIn(line: string, metric: string): string | undefined {
+  if (!line.startsWith(metric)) return undefined;
+  const afterName = line.slice(metric.length);
+  const isWholeName = /^[\s{]/.test(afterName);
+  if (!isWholeName) return undefined;
+  // Label values may contain any character, so the labels end at the last brace. A timestamp may follow the value.
+  const afterLabels = afterName.slice(afterName.lastIndexOf('}') + 1);
+  const [value = ''] = afterLabels.trim().split(/\s+/);
+  return value;
+}

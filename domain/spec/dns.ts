@@ -13,19 +13,30 @@ const zone = /%(?=[\w.:-]+$)(?<=:.*).+/;
 export const isNameserver = (text: string): boolean =>
   parseAddress(text.replace(zone, '')) !== undefined;
 
+interface Rule {
+  readonly field: keyof DnsConfig;
+  readonly isValid: (value: string) => boolean;
+  /** Returns the error text for an invalid value. */
+  readonly refusal: (value: string) => string;
+}
+
 /** The rules for each field. They refuse values that Swarm accepts, but that make tasks fail to start or add lines to the file. */
-const rules: readonly (readonly [
-  field: keyof DnsConfig,
-  isRight: (value: string) => boolean,
-  refusal: (value: string) => string,
-])[] = [
-  [
-    'Nameservers',
-    isNameserver,
-    (value) => `bad nameserver address ${value}: must be an IP address`,
-  ],
-  ['Search', isPrintable, (value) => `bad DNS search domain ${value}: it has control characters`],
-  ['Options', isPrintable, (value) => `bad DNS option ${value}: it has control characters`],
+const rules: readonly Rule[] = [
+  {
+    field: 'Nameservers',
+    isValid: isNameserver,
+    refusal: (value) => `bad nameserver address ${value}: must be an IP address`,
+  },
+  {
+    field: 'Search',
+    isValid: isPrintable,
+    refusal: (value) => `bad DNS search domain ${value}: it has control characters`,
+  },
+  {
+    field: 'Options',
+    isValid: isPrintable,
+    refusal: (value) => `bad DNS option ${value}: it has control characters`,
+  },
 ];
 
 /**
@@ -34,10 +45,10 @@ const rules: readonly (readonly [
  */
 export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
   const { DNSConfig = {} } = spec.TaskTemplate.ContainerSpec;
-  const known = before?.TaskTemplate.ContainerSpec.DNSConfig ?? {};
-  for (const [field, isValid, refusal] of rules) {
+  const configBefore = before?.TaskTemplate.ContainerSpec.DNSConfig ?? {};
+  for (const { field, isValid, refusal } of rules) {
     const wrong = DNSConfig[field]?.find(
-      (value) => !isValid(value) && known[field]?.includes(value) !== true,
+      (value) => !isValid(value) && configBefore[field]?.includes(value) !== true,
     );
     if (wrong !== undefined) throw invalid(`ContainerSpec: ${refusal(printableLine(wrong))}`);
   }
@@ -46,7 +57,7 @@ export function checkDns(spec: ServiceSpec, before?: ServiceSpec): void {
 /** Returns the valid parts of a stored config. Earlier versions did not check it. */
 export const usableDns = (config: DnsConfig = {}): DnsConfig =>
   Object.fromEntries(
-    rules.flatMap(([field, isValid]) => {
+    rules.flatMap(({ field, isValid }) => {
       const given = config[field];
       return given === undefined ? [] : [[field, given.filter(isValid)]];
     }),

@@ -21,13 +21,22 @@ export const envLines = (text: string, lineEnd = /(?<!\r)\r*\n|\r/): readonly En
     return { number: i + 1, name, raw };
   });
 
-/** Returns a value without its quotes and its comment. As in a shell, a comment begins with `#` after a space, outside of quotes. */
+/**
+ * Returns a value without its quotes and its comment. As in a shell, a comment begins with `#` after a space, outside of quotes:
+ * `"a #b" # note` is `a #b`, and `a#b # note` is `a#b`.
+ */
 export function envValue(raw: string): string {
-  // A value can contain U+2028, which `.` does not match. `(?=.*$)` tests for that once, instead of at each `#`.
-  // If it does, only the last quote before it can close the value, and only a `#` after it can begin a comment.
-  const quoted = /^\s*(["'])((?=.*$).*?|(?=(.*)\1)\3)\1(\s+#.*)?$/.exec(raw);
-  return quoted?.[2] ?? raw.replace(/(?<!.)(?=.*$)(.*?)(?<=\s)#.*/, '$1').trim();
+  const insideQuotes = quotedValue.exec(raw)?.[2];
+  return insideQuotes ?? raw.replace(valueWithComment, '$1').trim();
 }
+
+// A value can contain U+2028, which `.` does not match. In both patterns, `(?=.*$)` tests for that once, instead of at each `#`.
+// If it does, only the last quote before it can close the value, and only a `#` after it can begin a comment.
+
+/** Matches a value in quotes, optionally followed by a comment. Group 2 is the text between the quotes. */
+const quotedValue = /^\s*(["'])((?=.*$).*?|(?=(.*)\1)\3)\1(\s+#.*)?$/;
+/** Matches an unquoted value that is followed by a comment. Group 1 is the text before the comment. */
+const valueWithComment = /(?<!.)(?=.*$)(.*?)(?<=\s)#.*/;
 
 /** Returns a value as earlier versions read it: without its quotes, but with a comment as part of the value. */
 export const unquoted = (raw: string): string => raw.replace(/^(["'])(.*)\1$/, '$2');

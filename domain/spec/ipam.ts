@@ -18,21 +18,17 @@ export function ipamErrors(config: IpamConfig): readonly string[] {
   const { Subnet = '', IPRange, Gateway, AuxiliaryAddresses = {} } = config;
   const subnet = ipBlock(Subnet);
   if (subnet === undefined) return [`invalid subnet ${Subnet}: invalid CIDR block notation`];
-  const error = subnetError(Subnet, subnet);
-  const addresses: readonly (readonly [what: string, address: string])[] = [
-    ...(Gateway === undefined ? [] : [[`gateway ${Gateway}`, Gateway] as const]),
-    ...Object.entries(AuxiliaryAddresses).map(
-      ([name, address]) => [`auxiliary address ${name}`, address] as const,
-    ),
-  ];
-  return [
-    ...(error === undefined ? [] : [`invalid subnet ${Subnet}: ${error}`]),
-    ...(IPRange === undefined ? [] : rangeErrors(IPRange, subnet)),
-    ...addresses.flatMap(([what, address]) => {
-      const wrong = addressError(address, subnet);
-      return wrong === undefined ? [] : [`invalid ${what}: ${wrong}`];
-    }),
-  ];
+
+  const errors: string[] = [];
+  const addError = (what: string, error: string | undefined): void => {
+    if (error !== undefined) errors.push(`invalid ${what}: ${error}`);
+  };
+  addError(`subnet ${Subnet}`, subnetError(Subnet, subnet));
+  if (IPRange !== undefined) addError(`ip-range ${IPRange}`, rangeError(IPRange, subnet));
+  if (Gateway !== undefined) addError(`gateway ${Gateway}`, addressError(Gateway, subnet));
+  for (const [name, address] of Object.entries(AuxiliaryAddresses))
+    addError(`auxiliary address ${name}`, addressError(address, subnet));
+  return errors;
 }
 
 /** The IPv6 ranges for hosts: global addresses, and unique local ones. */
@@ -45,16 +41,15 @@ function subnetError(text: string, subnet: IpBlock): string | undefined {
   return blockSize(subnet) < subnetSizeMin ? 'it is too small for a gateway and a task' : undefined;
 }
 
-function rangeErrors(text: string, subnet: IpBlock): readonly string[] {
+function rangeError(text: string, subnet: IpBlock): string | undefined {
   const range = ipBlock(text);
-  const invalid = (why: string): readonly string[] => [`invalid ip-range ${text}: ${why}`];
-  if (range === undefined) return invalid('invalid CIDR block notation');
-  if (blockText(range) !== text) return invalid(`it should be ${blockText(range)}`);
+  if (range === undefined) return 'invalid CIDR block notation';
+  if (blockText(range) !== text) return `it should be ${blockText(range)}`;
   if (blockSize(range) > blockSize(subnet))
-    return invalid(`CIDR block is bigger than its parent subnet ${blockText(subnet)}`);
+    return `CIDR block is bigger than its parent subnet ${blockText(subnet)}`;
   if (!isWithin(subnet, range.first))
-    return invalid(`parent subnet ${blockText(subnet)} doesn't contain ip-range`);
-  return [];
+    return `parent subnet ${blockText(subnet)} doesn't contain ip-range`;
+  return undefined;
 }
 
 function addressError(text: string, subnet: IpBlock): string | undefined {

@@ -13,21 +13,39 @@ export const noNeeds: Needs = { nanoCpus: 0, memoryBytes: 0, generic: none, port
 export const isEmpty = ({ nanoCpus, memoryBytes, generic, ports }: Needs): boolean =>
   nanoCpus === 0 && memoryBytes === 0 && generic.length === 0 && ports.length === 0;
 
-/** Combines two tasks' needs resource by resource, for example with `Math.min`. A port counts as 1 if it is needed, and else as 0. */
-export function combined(a: Needs, b: Needs, combine: (a: number, b: number) => number): Needs {
-  const countIn = ({ generic }: Needs, kind: string): number =>
-    generic.filter((one) => one.kind === kind).reduce((sum, { count }) => sum + count, 0);
-  const [portsOfA, portsOfB] = [portsByName(a), portsByName(b)];
+type Combine = (a: number, b: number) => number;
+
+/** Combines two tasks' needs resource by resource, for example with `Math.min`. */
+export function combined(a: Needs, b: Needs, combine: Combine): Needs {
   return {
     nanoCpus: combine(a.nanoCpus, b.nanoCpus),
     memoryBytes: combine(a.memoryBytes, b.memoryBytes),
-    generic: [...new Set([...a.generic, ...b.generic].map(({ kind }) => kind))]
-      .map((kind) => ({ kind, count: combine(countIn(a, kind), countIn(b, kind)) }))
-      .filter(({ count }) => count > 0),
-    ports: [...new Map([...portsOfA, ...portsOfB])]
-      .filter(([name]) => combine(Number(portsOfA.has(name)), Number(portsOfB.has(name))) > 0)
-      .map(([, port]) => port),
+    generic: combinedGeneric(a, b, combine),
+    ports: combinedPorts(a, b, combine),
   };
+}
+
+/** Combines the amounts of each kind of generic resource, and omits the kinds of which nothing remains. */
+function combinedGeneric(a: Needs, b: Needs, combine: Combine): Needs['generic'] {
+  const kinds = new Set([...a.generic, ...b.generic].map(({ kind }) => kind));
+  return [...kinds]
+    .map((kind) => ({ kind, count: combine(amountOf(a, kind), amountOf(b, kind)) }))
+    .filter(({ count }) => count > 0);
+}
+
+const amountOf = ({ generic }: Needs, kind: string): number =>
+  generic.filter((one) => one.kind === kind).reduce((sum, { count }) => sum + count, 0);
+
+/** Combines the ports. A port counts as 1 if it is needed, and else as 0, so `Math.min` keeps the ports that both tasks need. */
+function combinedPorts(a: Needs, b: Needs, combine: Combine): readonly PortNeed[] {
+  const portsOfA = portsByName(a);
+  const portsOfB = portsByName(b);
+  const ports: PortNeed[] = [];
+  for (const [name, port] of new Map([...portsOfA, ...portsOfB])) {
+    const count = combine(Number(portsOfA.has(name)), Number(portsOfB.has(name)));
+    if (count > 0) ports.push(port);
+  }
+  return ports;
 }
 
 const portsByName = ({ ports }: Needs): ReadonlyMap<string, PortNeed> =>
@@ -60,7 +78,6 @@ export function resourceCountOf(resource: DiscreteOrNamedResource): {
   count: number;
 } {
   const { DiscreteResourceSpec: discrete, NamedResourceSpec: named } = resource;
-  return discrete === undefined
-    ? { kind: named?.Kind ?? '', count: named === undefined ? 0 : 1 }
-    : { kind: discrete.Kind, count: discrete.Value };
+  if (discrete !== undefined) return { kind: discrete.Kind, count: discrete.Value };
+  return { kind: named?.Kind ?? '', count: named === undefined ? 0 : 1 };
 }

@@ -66,8 +66,11 @@ export function networkPluginIn(
   return needsPlugin(driver) ? { driver, isForSwarm: Scope === 'swarm' } : undefined;
 }
 
+/** Reports whether a request asks for an overlay network, which is the default. */
+const isOverlayDriver = (driver: string): boolean => driver === '' || driver === 'overlay';
+
 const needsPlugin = (driver: string): boolean =>
-  driver !== '' && driver !== 'overlay' && driver !== 'host' && !localDrivers.has(driver);
+  !isOverlayDriver(driver) && driver !== 'host' && !localDrivers.has(driver);
 
 /**
  * Returns the spec of a new network. Throws the errors of Docker's daemon first, then those of Swarm's manager.
@@ -75,16 +78,16 @@ const needsPlugin = (driver: string): boolean =>
  */
 export function networkSpecFrom(input: unknown, apiVersion: string, plugin?: string): NetworkSpec {
   const wire = decode(createType, input, apiVersion);
-  checkOwnName(wire.Name);
+  checkNameNotReserved(wire.Name);
   checkIpam(wire);
   checkDriver(wire, plugin !== undefined);
-  checkRules(wire);
-  if (wire.Driver === '' || wire.Driver === 'overlay') checkOptions(wire);
+  checkManagerRules(wire);
+  if (isOverlayDriver(wire.Driver)) checkOptions(wire);
   const { Name, Labels, Options, Internal, Attachable, Ingress, IPAM, ConfigFrom } = wire;
   return {
     Name,
     Labels,
-    Driver: (needsPlugin(wire.Driver) && plugin) || wire.Driver || 'overlay',
+    Driver: storedDriverName(wire.Driver, plugin),
     Options,
     Internal,
     Attachable,
@@ -99,12 +102,18 @@ export function networkSpecFrom(input: unknown, apiVersion: string, plugin?: str
   };
 }
 
+/** Returns the driver's name for the spec. A plugin is stored under its full name. */
+function storedDriverName(requested: string, plugin: string | undefined): string {
+  if (needsPlugin(requested) && plugin) return plugin;
+  return requested === '' ? 'overlay' : requested;
+}
+
 /** Sorts subnets by address. Clients send them in a random order, and tasks get addresses from the first one that is not full. */
 const byAddress = ({ Subnet: a = '' }: IpamConfig, { Subnet: b = '' }: IpamConfig): number =>
   (ipBlock(a)?.first ?? 0n) < (ipBlock(b)?.first ?? 0n) ? -1 : 1;
 
 /** Throws for an empty name, and for the names of the networks that every engine already has. */
-function checkOwnName(name: string): void {
+function checkNameNotReserved(name: string): void {
   if (name.trim() === '') throw badRequest('invalid name: name is empty');
   if (name === 'bridge' || name === 'host') throw existsFault(name);
   if (name === 'none' || name === 'default')
@@ -123,18 +132,19 @@ function checkIpam(wire: Wire): void {
   if (errors.length > 0) throw badRequest(['invalid network config:', ...errors].join('\n'));
   if (wire.EnableIPv4 === false)
     throw badRequest('IPv4 cannot be disabled in a Swarm scoped network');
-  checkSubnets(wire);
+  checkSubnetCount(wire);
 }
 
 /** Reports whether the network gets IPv6. An IPv6 subnet implies `EnableIPv6`, although Swarm never sets it up without the flag. */
 const wantsIpv6 = ({ EnableIPv6, IPAM }: Wire): boolean =>
   EnableIPv6 === true || IPAM?.Config?.some(isIpv6) === true;
 
-function checkSubnets({ IPAM }: Wire): void {
+function checkSubnetCount({ IPAM }: Wire): void {
   if ((IPAM?.Config?.length ?? 0) > limits.subnetsPerNetworkMax)
     throw invalid(`a network can have ${limits.subnetsPerNetworkMax} subnets at most`);
 }
 
+/** Throws if the driver is unavailable, or does not allow this kind of network: ingress, or one configured by another network. */
 function checkDriver(wire: Wire, hasPlugin: boolean): void {
   const { Driver, Ingress, ConfigOnly, ConfigFrom } = wire;
   if (ConfigOnly)
@@ -142,7 +152,7 @@ function checkDriver(wire: Wire, hasPlugin: boolean): void {
       'PermissionDenied',
       'configuration network can only contain network specific fields. Network operator fields like [ ingress | internal | attachable | scope ] are not supported.',
     );
-  const isOverlay = Driver === '' || Driver === 'overlay';
+  const isOverlay = isOverlayDriver(Driver);
   if (Ingress && !isOverlay)
     throw daemonFault('PermissionDenied', 'Ingress network can only be global scope network');
   if (Driver === 'host')
@@ -162,7 +172,8 @@ const hasOwnConfiguration = ({ IPAM, Options }: Wire): boolean =>
 
 const predefinedLabel = 'com.docker.swarm.predefined';
 
-function checkRules({ Name, Labels, Ingress, Attachable, IPAM }: Wire): void {
+/** Throws the errors that Swarm's manager reports, after Docker's daemon has accepted the request. */
+function checkManagerRules({ Name, Labels, Ingress, Attachable, IPAM }: Wire): void {
   if (Ingress && Attachable) throw invalid('ingress network cannot be attachable');
   checkName(Name);
   if (Object.hasOwn(Labels, predefinedLabel))
@@ -186,6 +197,7 @@ const numberOptions: Readonly<Record<string, { readonly least: number; readonly 
 /** The smallest MTU that IPv6 allows. */
 const ipv6MtuMin = 1_280;
 
+/** Throws for an invalid MTU or VXLAN identifier in the options of an overlay network. */
 function checkOptions(wire: Wire): void {
   const { Options: options, IPAM } = wire;
   const subnets = subnetCount(IPAM?.Config ?? []);

@@ -80,9 +80,9 @@ export function withAllocatedPorts(
     const i = reusable.findIndex(
       ({ Protocol, TargetPort }) => Protocol === port.Protocol && TargetPort === port.TargetPort,
     );
-    const [allocatedPort] = i < 0 ? [] : reusable.splice(i, 1);
-    return allocatedPort?.PublishedPort === undefined
-      ? port
-      : { ...port, PublishedPort: allocatedPort.PublishedPort };
+    if (i < 0) return port;
+    // The allocation leaves the list, so that a second port with the same target does not get it too.
+    const PublishedPort = reusable.splice(i, 1)[0]?.PublishedPort;
+    return PublishedPort === undefined ? port : { ...port, PublishedPort };
   });
 }

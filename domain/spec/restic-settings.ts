@@ -4,7 +4,13 @@ import { sameData } from '../common/same-data.ts';
 import { envLines, envValue, unquoted } from './env-file.ts';
 import { invalid } from './faults.ts';
 
-/** Reads the secret of a backup, which is an environment file for restic. Errors never quote its text. */
+/**
+ * Reads the secret of a backup, which is an environment file for restic. Errors never quote its text.
+ *
+ * A repository opens only with the password and the location with which it was created. So the result has several "readings" of the
+ * secret, which are tried in turn. One of them is the "literal" reading of earlier natswarm versions, in which a trailing comment is
+ * part of the value: `RESTIC_PASSWORD=abc # note` means `abc`, and literally `abc # note`.
+ */
 
 export interface ResticSettings {
   /**
@@ -22,6 +28,76 @@ const settingName =
   /^(RESTIC_(REPOSITORY|PASSWORD|REST_USERNAME|REST_PASSWORD|CACERT|COMPRESSION|PACK_SIZE)|AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|REGION|DEFAULT_REGION|CA_BUNDLE)|(B2|AZURE)_ACCOUNT_(ID|NAME|KEY|SAS)|AZURE_ENDPOINT_SUFFIX)$/;
 const certificate =
   /-----BEGIN CERTIFICATE-----[\s\w+/=\\]*?-----END CERTIFICATE-----(\\n|\s*(?=-----|["']))?/g;
+
+/** Parses a backup's secret into restic's settings for one volume. Throws if the secret is invalid. */
+export function resticSettings(text: string, volume: string): ResticSettings {
+  const variables = variablesIn(checkedText(text, 'the secret'), valueIn);
+  const literalVariables = variablesIn(text, literalIn);
+  checkRepository(variables);
+  const roots = rootCertificatesIn(text, variables);
+  const fallbacks = [
+    ...literalFallbacks(variables, literalVariables),
+    ...olderPasswordFallbacks(variables, text),
+  ];
+  const readingsOf = (name: string): ResticSettings['readings'] => [
+    environmentOf(variables, name),
+    ...fallbacks.map((fallback) => environmentOf(fallback, name)),
+  ];
+  const [name, ...formerNames] = repositoryNames(variables['RESTIC_REPOSITORY'] ?? '', volume);
+  return { readings: [...readingsOf(name), ...formerNames.flatMap(readingsOf)], roots };
+}
+
+/** Throws unless the secret has a password and a usable location. */
+function checkRepository({ RESTIC_REPOSITORY: location = '', RESTIC_PASSWORD }: Labels): void {
+  const isSupportedLocation = /^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(location);
+  if (!RESTIC_PASSWORD || !isSupportedLocation)
+    throw invalid(
+      'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
+    );
+  if (hasUnescapedUrlPassword(location))
+    throw invalid(
+      'the password in RESTIC_REPOSITORY has special characters: set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD instead',
+    );
+}
+
+/**
+ * Reports whether the password in a `rest:` URL contains an unescaped `/`, `?` or `#`. restic would reject the URL, and print it with the
+ * password. A URL that begins with an IPv6 address is exempt, because the colons of the address do not begin a password.
+ */
+const hasUnescapedUrlPassword = (location: string): boolean =>
+  /^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@/?#]*[/?#][^@]*@/.test(location) &&
+  !location.includes('//[');
+
+/** Returns the PEM certificates in the secret, or '' for none. Throws if it has none, and names a CA file by a relative path. */
+function rootCertificatesIn(text: string, { RESTIC_CACERT, AWS_CA_BUNDLE }: Labels): string {
+  const roots = (text.match(certificate) ?? []).map(
+    (pem) => `${pem.replaceAll('\\n', '\n').trim()}\n`,
+  );
+  const caFile = RESTIC_CACERT ?? AWS_CA_BUNDLE;
+  if (roots.length === 0 && caFile !== undefined && !caFile.startsWith('/'))
+    throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
+  return roots.join('');
+}
+
+/** Returns the variables with the literal password, and then with the literal location too. It omits a step that changes nothing. */
+function literalFallbacks(variables: Labels, literalVariables: Labels): readonly Labels[] {
+  const { RESTIC_PASSWORD = '', RESTIC_REPOSITORY = '' } = literalVariables;
+  const fallbacks: Labels[] = [];
+  const withLiteralPassword = { ...variables, RESTIC_PASSWORD };
+  if (!sameData(withLiteralPassword, variables)) fallbacks.push(withLiteralPassword);
+
+  // A quoted location with a comment keeps its quotes when it is read literally. Earlier versions refused that, so no repository is there.
+  if (/^["']/.test(RESTIC_REPOSITORY)) return fallbacks;
+  const withLiteralLocation = { ...withLiteralPassword, RESTIC_REPOSITORY };
+  if (!sameData(withLiteralLocation, withLiteralPassword)) fallbacks.push(withLiteralLocation);
+  return fallbacks;
+}
+
+/** Returns the variables with each password that a later line of the secret has overridden, the newest first. */
+function olderPasswordFallbacks(variables: Labels, text: string): readonly Labels[] {
+  const olderPasswords = passwordsIn(text).slice(1);
+  return olderPasswords.map((password) => ({ ...variables, RESTIC_PASSWORD: password }));
+}
 
 /** Returns a variable's value. A value that looks like a comment is kept, because a repository may have such a password. */
 const valueIn = (raw: string): string => (/^\s+#/.test(raw) ? raw.trim() : envValue(raw));
@@ -56,6 +132,7 @@ function environmentOf(variables: Labels, volume: string): Labels {
   // These locations have the form `b2:BUCKET:PATH`, so a bare bucket needs a colon before the volume's name.
   const separator = /^(b2|azure):[^:]*$/.test(base) ? ':' : '/';
   return {
+    // `AWS_REGION` and `AWS_CA_BUNDLE` are aliases. A CA is passed on only as a path; one in PEM format is in `roots`.
     ...(region && { AWS_DEFAULT_REGION: region }),
     ...(RESTIC_CACERT?.startsWith('/') && { RESTIC_CACERT }),
     ...env,
@@ -79,70 +156,21 @@ export const passwordLine = /^[ \t]*(?:export )?RESTIC_PASSWORD ?=(.*)$/gm;
 const passwordsMax = 16;
 
 /** Returns all passwords in the secret, from its last line to its first. The first result is the one in effect. */
-export const passwordsIn = (text: string): readonly string[] =>
-  [
-    ...new Set(
-      [...text.matchAll(passwordLine)].map(([, value = '']) => valueIn(value.trimEnd())).reverse(),
-    ),
-  ]
-    .filter(Boolean)
-    .slice(0, passwordsMax);
-
-/** Parses a backup's secret into restic's settings for one volume. Throws if the secret is invalid. */
-export function resticSettings(text: string, volume: string): ResticSettings {
-  const variables = variablesIn(checkedText(text, 'the secret'), valueIn);
-  const literal = variablesIn(text, literalIn);
-  const { RESTIC_REPOSITORY: base = '', RESTIC_PASSWORD, RESTIC_CACERT, AWS_CA_BUNDLE } = variables;
-  if (!RESTIC_PASSWORD || !/^(\/|(s3|rest|b2|azure):|sftp:[\w/])/.test(base))
-    throw invalid(
-      'the secret must set RESTIC_PASSWORD, and RESTIC_REPOSITORY to an absolute path or an s3:, rest:, sftp:, b2: or azure: location',
-    );
-  // The password in a `rest:` URL contains an unescaped `/`, `?` or `#`. restic would reject the URL, and print it with the password.
-  if (/^rest:\w+:\/\/[^@/?#:]*:(?!\d*[/?#])[^@/?#]*[/?#][^@]*@/.test(base) && !base.includes('//['))
-    throw invalid(
-      'the password in RESTIC_REPOSITORY has special characters: set RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD instead',
-    );
-  const roots = (text.match(certificate) ?? []).map(
-    (pem) => `${pem.replaceAll('\\n', '\n').trim()}\n`,
-  );
-  if (roots.length === 0 && !(RESTIC_CACERT ?? AWS_CA_BUNDLE ?? '/').startsWith('/'))
-    throw invalid('RESTIC_CACERT must be a PEM certificate, or an absolute path on the nodes');
-  // Earlier natswarm versions parsed values "literally", including a trailing comment. The fallbacks are, in order: the literal password;
-  // the literal password with the literal location; and each older password line of the secret.
-  const withLiteralPassword = { ...variables, RESTIC_PASSWORD: literal['RESTIC_PASSWORD'] ?? '' };
-  const location = literal['RESTIC_REPOSITORY'] ?? '';
-  // Earlier versions refused a location that is only valid without its comment, so no repository can exist there.
-  const withLiteralLocation = /^["']/.test(location)
-    ? withLiteralPassword
-    : { ...withLiteralPassword, RESTIC_REPOSITORY: location };
-  const literalFallbacks = [withLiteralPassword, withLiteralLocation].filter(
-    (one, i) => !sameData(one, i === 0 ? variables : withLiteralPassword),
-  );
-  const fallbacks = [
-    ...literalFallbacks,
-    ...passwordsIn(text)
-      .slice(1)
-      .map((one) => ({ ...variables, RESTIC_PASSWORD: one })),
-  ];
-  const readingsOf = (name: string): ResticSettings['readings'] => [
-    environmentOf(variables, name),
-    ...fallbacks.map((one) => environmentOf(one, name)),
-  ];
-  const [name, ...formerNames] = repositoryNames(base, volume);
-  return {
-    readings: [...readingsOf(name), ...formerNames.flatMap(readingsOf)],
-    roots: roots.join(''),
-  };
+export function passwordsIn(text: string): readonly string[] {
+  const passwords = [...text.matchAll(passwordLine)].map(([, raw = '']) => valueIn(raw.trimEnd()));
+  const distinctNewestFirst = [...new Set(passwords.reverse())];
+  return distinctNewestFirst.filter((password) => password !== '').slice(0, passwordsMax);
 }
 
 /** Removes the user name and password from all URLs in a text. */
 export const withoutCredentials = (text: string): string => text.replaceAll(/\/\/[^\s/]*@/g, '//');
 
+/** Matches each line of the secret that sets `RESTIC_REPOSITORY`, and captures the value. */
+const repositoryLine = /^[^\S\n\r\u2028\u2029]*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm;
+
 /** Returns the location of the secret's repositories, without credentials. It works even if the secret is otherwise invalid. */
 export function repositoryLocation(text: string): string {
-  const value =
-    [...text.matchAll(/^[^\S\n\r\u2028\u2029]*(?:export )?RESTIC_REPOSITORY ?=(.*)$/gm)].at(
-      -1,
-    )?.[1] ?? '';
-  return withoutCredentials(valueIn(value.trimEnd())).replace(/\/$/, '').slice(0, 1_024);
+  const lastLine = [...text.matchAll(repositoryLine)].at(-1);
+  const location = valueIn((lastLine?.[1] ?? '').trimEnd());
+  return withoutCredentials(location).replace(/\/$/, '').slice(0, 1_024);
 }

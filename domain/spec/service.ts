@@ -1,7 +1,7 @@
 /**
  * Converts service specs of clients to the canonical form, which is what Docker returns after a round trip through Swarm's store, with
  * Swarm's checks and errors (swarm-compat §2.6, §3.1). The order is Docker's (decoding, the daemon's conversion, the manager's
- * validation), so that the same error comes first.
+ * validation), so that the same error comes first. `convertServiceSpec` takes the first two steps, and `checkServiceSpec` the third.
  */
 import { limits } from '../common/limits.ts';
 import { isJob } from '../model/mode.ts';
@@ -89,56 +89,6 @@ export const serviceType = struct('swarm.ServiceSpec', {
 });
 type Wire = TypeOf<typeof serviceType>;
 
-function taskFrom(
-  { TaskTemplate, Mode }: Wire,
-  Networks: readonly NetworkAttachmentConfig[] | undefined,
-): TaskSpec {
-  const { ContainerSpec, PluginSpec, Resources, RestartPolicy, Placement } = TaskTemplate;
-  const { Runtime = 'container' } = TaskTemplate;
-  if (Runtime !== 'container' && Runtime !== 'plugin') throw badRequest('unsupported runtime');
-  const isPlugin = runsPlugin({ Runtime });
-  if ((isPlugin ? PluginSpec : ContainerSpec) === undefined)
-    throw badRequest('mismatched Runtime and *Spec fields');
-  if (isPlugin && Mode.Replicated !== undefined)
-    throw badRequest('plugins must not use replicated mode');
-  return compact({
-    ContainerSpec: isPlugin || !ContainerSpec ? { Image: '' } : containerFrom(ContainerSpec),
-    PluginSpec: isPlugin ? PluginSpec : undefined,
-    Resources: Resources && resourcesFrom(Resources),
-    RestartPolicy: RestartPolicy && restartFrom(RestartPolicy),
-    Placement: Placement && placementFrom(Placement),
-    Networks,
-    LogDriver: TaskTemplate.LogDriver,
-    ForceUpdate: TaskTemplate.ForceUpdate,
-    Runtime,
-  });
-}
-
-function modeFrom(wire: Wire['Mode'], replicas: () => number): ServiceMode {
-  if (Object.keys(wire).length > 1) throw badRequest('must specify only one service mode');
-  if (wire.Global !== undefined) return { Global: {} };
-  if (wire.GlobalJob !== undefined) return { GlobalJob: {} };
-  if (wire.ReplicatedJob !== undefined) {
-    const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = wire.ReplicatedJob;
-    return { ReplicatedJob: { MaxConcurrent, TotalCompletions } };
-  }
-  return { Replicated: { Replicas: wire.Replicated?.Replicas ?? replicas() } };
-}
-
-function checkMode({ Replicated, ReplicatedJob }: ServiceMode): void {
-  if (Replicated !== undefined)
-    checkCount(Replicated.Replicas, 'Number of replicas must', 'be non-negative');
-  if (ReplicatedJob === undefined) return;
-  checkCount(ReplicatedJob.MaxConcurrent, 'Maximum concurrent jobs must', 'not be negative');
-  checkCount(ReplicatedJob.TotalCompletions, 'Total completed jobs must', 'not be negative');
-}
-
-/** Throws for a count that is negative or too large. Negative numbers arrive as huge ones, because clients send unsigned integers. */
-function checkCount(count: number, what: string, signRequirement: string): void {
-  if (count >= 2 ** 63) throw invalid(`${what} ${signRequirement}`);
-  if (count > limits.replicasMax) throw invalid(`${what} be at most ${limits.replicasMax}`);
-}
-
 export interface SpecOptions {
   /** The client's API version, such as `1.51`, or '' for the newest. Newer fields are ignored. */
   readonly apiVersion: string;
@@ -152,29 +102,21 @@ export interface SpecOptions {
 /** Decodes and converts a spec. Throws the daemon's errors; `checkServiceSpec` must follow. */
 export function convertServiceSpec(input: unknown, options: SpecOptions): ServiceSpec {
   const wire = decode(serviceType, input, options.apiVersion);
-  // The deprecated field counts only if the task has no networks.
+  // The deprecated top-level `Networks` counts only if the task has no networks.
   const requestedNetworks = wire.TaskTemplate.Networks ?? wire.Networks;
   const { networkId = (nameOrId) => nameOrId } = options;
-  const TaskTemplate = withLabelledFields(
-    taskFrom(wire, requestedNetworks && networksFrom(requestedNetworks, networkId)),
-  );
+  const networks = requestedNetworks && networksFrom(requestedNetworks, networkId);
+  const TaskTemplate = withLabelledFields(taskFrom(wire, networks));
   const UpdateConfig = wire.UpdateConfig && updateConfigFrom(wire.UpdateConfig);
   const RollbackConfig = wire.RollbackConfig && updateConfigFrom(wire.RollbackConfig);
   const EndpointSpec = wire.EndpointSpec && endpointSpecFrom(wire.EndpointSpec);
-  // a plugin is on all nodes that its service may use
+  // A plugin's service is always global: the plugin is installed on every eligible node.
   const wireMode = runsPlugin(TaskTemplate) ? { ...wire.Mode, Global: {} } : wire.Mode;
   const mode = modeFrom(wireMode, options.replicas ?? (() => 1));
   const Mode = isJobTemplate(wire) ? templateMode(mode) : mode;
   const Name = wire.Name ?? options.newName();
   const { Labels } = wire;
   return compact({ Name, Labels, TaskTemplate, Mode, UpdateConfig, RollbackConfig, EndpointSpec });
-}
-
-function checkPlugin({ TaskTemplate, EndpointSpec }: ServiceSpec): void {
-  if (Object.keys(TaskTemplate.PluginSpec ?? {}).length === 0)
-    throw invalid('Generic runtime has an empty payload');
-  if ((TaskTemplate.Networks ?? []).length > 0 || (EndpointSpec?.Ports ?? []).length > 0)
-    throw invalid('services of runtime "plugin" have neither networks nor published ports');
 }
 
 /**
@@ -206,4 +148,64 @@ export function checkServiceSpec(spec: ServiceSpec, before?: ServiceSpec): void 
 /** Checks only the types, for the API, which must report them before other errors (swarm-compat §2.1). */
 export function checkServiceBody(input: unknown): void {
   decode(serviceType, input);
+}
+
+/** Converts the task template. `Networks` are its attachments, with their names already resolved. */
+function taskFrom(
+  { TaskTemplate, Mode }: Wire,
+  Networks: readonly NetworkAttachmentConfig[] | undefined,
+): TaskSpec {
+  const { ContainerSpec, PluginSpec, Resources, RestartPolicy, Placement } = TaskTemplate;
+  const { Runtime = 'container' } = TaskTemplate;
+  if (Runtime !== 'container' && Runtime !== 'plugin') throw badRequest('unsupported runtime');
+  const isPlugin = runsPlugin({ Runtime });
+  const specOfRuntime = isPlugin ? PluginSpec : ContainerSpec;
+  if (specOfRuntime === undefined) throw badRequest('mismatched Runtime and *Spec fields');
+  if (isPlugin && Mode.Replicated !== undefined)
+    throw badRequest('plugins must not use replicated mode');
+  return compact({
+    // A plugin gets a container without an image, so that all task specs can be read in the same way.
+    ContainerSpec: isPlugin || !ContainerSpec ? { Image: '' } : containerFrom(ContainerSpec),
+    PluginSpec: isPlugin ? PluginSpec : undefined,
+    Resources: Resources && resourcesFrom(Resources),
+    RestartPolicy: RestartPolicy && restartFrom(RestartPolicy),
+    Placement: Placement && placementFrom(Placement),
+    Networks,
+    LogDriver: TaskTemplate.LogDriver,
+    ForceUpdate: TaskTemplate.ForceUpdate,
+    Runtime,
+  });
+}
+
+/** Converts the mode. A spec without one is replicated. */
+function modeFrom(wire: Wire['Mode'], defaultReplicas: () => number): ServiceMode {
+  if (Object.keys(wire).length > 1) throw badRequest('must specify only one service mode');
+  if (wire.Global !== undefined) return { Global: {} };
+  if (wire.GlobalJob !== undefined) return { GlobalJob: {} };
+  if (wire.ReplicatedJob !== undefined) {
+    const { MaxConcurrent = 1, TotalCompletions = MaxConcurrent } = wire.ReplicatedJob;
+    return { ReplicatedJob: { MaxConcurrent, TotalCompletions } };
+  }
+  return { Replicated: { Replicas: wire.Replicated?.Replicas ?? defaultReplicas() } };
+}
+
+function checkPlugin({ TaskTemplate, EndpointSpec }: ServiceSpec): void {
+  if (Object.keys(TaskTemplate.PluginSpec ?? {}).length === 0)
+    throw invalid('Generic runtime has an empty payload');
+  if ((TaskTemplate.Networks ?? []).length > 0 || (EndpointSpec?.Ports ?? []).length > 0)
+    throw invalid('services of runtime "plugin" have neither networks nor published ports');
+}
+
+function checkMode({ Replicated, ReplicatedJob }: ServiceMode): void {
+  if (Replicated !== undefined)
+    checkCount(Replicated.Replicas, 'Number of replicas must', 'be non-negative');
+  if (ReplicatedJob === undefined) return;
+  checkCount(ReplicatedJob.MaxConcurrent, 'Maximum concurrent jobs must', 'not be negative');
+  checkCount(ReplicatedJob.TotalCompletions, 'Total completed jobs must', 'not be negative');
+}
+
+/** Throws for a count that is negative or too large. Negative numbers arrive as huge ones, because clients send unsigned integers. */
+function checkCount(count: number, what: string, signRequirement: string): void {
+  if (count >= 2 ** 63) throw invalid(`${what} ${signRequirement}`);
+  if (count > limits.replicasMax) throw invalid(`${what} be at most ${limits.replicasMax}`);
 }

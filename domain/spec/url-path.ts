@@ -3,6 +3,7 @@
 const lengthMax = 200;
 /** The characters that can appear in a URL's path both literally and percent-encoded. */
 export const delimiters = /[@:+=,!$&'()*]/g;
+/** Matches a decoded path: any number of `/SEGMENT`, where no segment is empty, `.` or `..`. */
 const routeForm = /^(?:\/(?!\.\.?(?:\/|$))[\w.~@:+=,!$&'()* \p{L}\p{M}\p{N}\p{So}-]+)*$/u;
 
 /** These two texts describe the valid paths in error messages. */
@@ -30,5 +31,6 @@ export function probeIn(text: string): string | undefined {
   if (/^[^?]*\/\.\.?(?:[/?]|$)/.test(text)) return undefined;
   const { pathname, search } = new URL(`http://task${text}`);
   // The length is checked again, because percent-encoding may have added to it.
-  return [pathname + search].find(({ length }) => length <= lengthMax);
+  const encoded = pathname + search;
+  return encoded.length <= lengthMax ? encoded : undefined;
 }

@@ -55,20 +55,22 @@ export function backupPlanOf(spec: TaskSpec | undefined): BackupPlan | undefined
   const method = labels && backupMethods.find((one) => one === labels[backupLabels.method]);
   if (labels === undefined || method === undefined) return undefined;
   const keep = labelOf(labels, backupLabels.keep) ?? defaultKeep;
-  const keepOf = (own: Labels = {}) => keepRulesIn(labelOf(own, backupLabels.keep) ?? keep);
-  const limit = labelOf(labels, backupLabels.maxDowntime) ?? (method === 'pause' ? '30s' : '0s');
+  const keepRulesOfMount = (mountLabels: Labels = {}): readonly string[] =>
+    keepRulesIn(labelOf(mountLabels, backupLabels.keep) ?? keep);
+  const defaultMaxDowntime = method === 'pause' ? '30s' : '0s';
+  const maxDowntime = labelOf(labels, backupLabels.maxDowntime) ?? defaultMaxDowntime;
   return {
     volume: Mounts?.[0]?.Source ?? '',
     volumes: (Mounts ?? []).map(({ Source: name = '', VolumeOptions }) => ({
       name,
-      keep: keepOf(method === 'pause' ? VolumeOptions?.Labels : undefined),
+      keep: keepRulesOfMount(method === 'pause' ? VolumeOptions?.Labels : undefined),
     })),
     secret: Secrets?.[0]?.SecretName ?? '',
     method,
     command,
     service: labelOf(labels, backupLabels.service),
     keep: keepRulesIn(keep),
-    maxDowntimeMs: durationIn(limit),
+    maxDowntimeMs: durationIn(maxDowntime),
   };
 }
 
@@ -92,18 +94,14 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): void {
     throw invalid(
       `the method of a backup must be one of ${backupMethods.join(', ')}. To configure a volume's backup, put the label on the volume, in a Compose file in the top-level "volumes"`,
     );
-  const names = volumesSavedBy(TaskTemplate);
-  if (
-    Mode.ReplicatedJob?.TotalCompletions !== 1 ||
-    // `pause` takes one or more distinct volumes, and the other methods exactly one.
-    names.length !== (plan.method === 'pause' ? new Set(names).size || 1 : 1) ||
-    Secrets.length !== 1 ||
-    !names.every(isVolumeName)
-  )
+  const hasOneTask = Mode.ReplicatedJob?.TotalCompletions === 1;
+  if (!hasOneTask || Secrets.length !== 1 || !hasValidVolumes(plan))
     throw invalid(
       'a backup must be a replicated job with one task, one named volume and one secret',
     );
-  if (copiesFiles(plan.method) !== (plan.command.length === 0))
+  const needsCommand = !copiesFiles(plan.method);
+  const hasCommand = plan.command.length > 0;
+  if (hasCommand !== needsCommand)
     throw invalid('a backup needs either the method pause, stop or live, or a dump command');
   if (![plan, ...plan.volumes].every(({ keep }) => keep.every(isKeepRule)))
     throw invalid(`the retention of a backup must be ${keepForm}`);
@@ -111,4 +109,12 @@ export function checkBackupLabels({ TaskTemplate, Mode }: ServiceSpec): void {
     throw invalid(
       'the maximum downtime of a backup must be a duration such as 90s or 5m, or 0s for no limit',
     );
+}
+
+/** Reports whether a backup has the named volumes that its method takes: one or more distinct ones for `pause`, and else exactly one. */
+function hasValidVolumes({ method, volumes }: BackupPlan): boolean {
+  const names = volumes.map(({ name }) => name);
+  if (!names.every(isVolumeName)) return false;
+  if (method !== 'pause') return names.length === 1;
+  return names.length > 0 && new Set(names).size === names.length;
 }

@@ -23,29 +23,37 @@ export const mayFinish = (labels: Labels): boolean =>
 export const hasFinished = ({ status, serviceLabels }: Task): boolean =>
   status.state === 'complete' && mayFinish(serviceLabels);
 
-/** Replaces the labels that stand for fields of the spec by those fields. */
+/** Applies the container labels that stand for fields of the spec, because stack files cannot set those fields. */
 export function withLabelledFields(spec: TaskSpec): TaskSpec {
-  const { ContainerSpec: container } = spec;
+  // A sidecar uses its owner's networks, so the one that docker stack deploy gives every service is removed.
+  const isSidecar = ownerNameOf(spec) !== undefined;
+  const task = isSidecar ? compact({ ...spec, Networks: undefined }) : spec;
+  return withGroupsAndPrivileges(task);
+}
+
+/** Replaces the labels `natswarm.groups` and `natswarm.no-new-privileges` by the container's `Groups` and `Privileges`. */
+function withGroupsAndPrivileges(task: TaskSpec): TaskSpec {
+  const { ContainerSpec: container } = task;
   const {
     [groupsLabel]: groups,
     [noNewPrivilegesLabel]: noNewPrivileges,
-    ...labels
+    ...remainingLabels
   } = container.Labels ?? {};
-  // A sidecar uses its owner's networks, so the one that docker stack deploy gives every service is removed.
-  const task = ownerNameOf(spec) === undefined ? spec : compact({ ...spec, Networks: undefined });
-  if ((groups ?? noNewPrivileges) === undefined) return task;
+  if (groups === undefined && noNewPrivileges === undefined) return task;
   if (!['true', 'false'].includes(noNewPrivileges ?? 'true'))
     throw invalid(`label ${noNewPrivilegesLabel} must be true or false`);
-  const privileges = { CredentialSpec: null, SELinuxContext: null, ...container.Privileges };
-  const ContainerSpec = compact({
-    ...container,
-    Labels: Object.keys(labels).length > 0 ? labels : undefined,
-    ...(groups && { Groups: groups.split(',').map((group) => group.trim()) }),
-    ...(noNewPrivileges && {
-      Privileges: { ...privileges, NoNewPrivileges: noNewPrivileges === 'true' },
-    }),
-  });
-  return { ...task, ContainerSpec };
+
+  const Labels = Object.keys(remainingLabels).length > 0 ? remainingLabels : undefined;
+  const changed = { ...container, Labels };
+  if (groups) changed.Groups = groups.split(',').map((group) => group.trim());
+  if (noNewPrivileges)
+    changed.Privileges = {
+      CredentialSpec: null,
+      SELinuxContext: null,
+      ...container.Privileges,
+      NoNewPrivileges: noNewPrivileges === 'true',
+    };
+  return { ...task, ContainerSpec: compact(changed) };
 }
 
 export function checkComposeLabels({

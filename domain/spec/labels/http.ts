@@ -1,6 +1,8 @@
 /**
  * Parses the labels that define a service's routes in the HTTPS proxy. `natswarm.http.OPTION` configures the main route, and
  * `natswarm.http.NAME.OPTION` a further, named route. The values end up in Traefik's rules, so only few characters are allowed.
+ *
+ * The entry points are at the end of the file: `checkHttpLabels` validates a new spec, and `httpRoutesOf` reads a stored one.
  */
 import { durationWithin } from '../../common/duration.ts';
 import { entryIn } from '../../common/maps.ts';
@@ -51,10 +53,11 @@ export interface HttpRoute {
 const prefix = 'natswarm.http.';
 const most = { hosts: 100, routes: 20, networks: 100 } as const;
 const hostForm = /^(?=.{1,253}$)(?:(?!-)[a-z\d-]{1,63}(?<!-)\.)*[a-z][a-z\d-]{0,62}(?<!-)$/;
+/** Matches the label of a named route, and captures NAME and OPTION. `expose` belongs to the service, not to a route. */
 const namedForm = /^natswarm\.http\.([a-z\d][a-z\d_-]{0,31})\.(?!expose$)([a-z-]+)$/;
 /** The options that a named route does not inherit from the main route. It inherits all others. */
 const notInherited: readonly Option[] = ['path', 'stripPrefix', 'redirectFrom', 'certificate'];
-const yearS = 31_536_000;
+const yearMs = 365 * 86_400_000;
 
 /**
  * Returns the label that sets an option of a route.
@@ -107,41 +110,65 @@ function hostsIn(text: string, label: string): readonly string[] {
   return hosts;
 }
 
-/** How to read a value, and what a valid one is. */
-type Form<T> = readonly [read: (text: string, label: string) => T | undefined, expected: string];
-const oneOf = <Word extends string>(...words: readonly Word[]): Form<Word> => [
-  (text) => words.find((word) => word === text),
-  words.join(' or '),
-];
+/** The syntax of an option's value. */
+interface Form<T> {
+  /** Returns the value, or undefined if the text is invalid. */
+  readonly parse: (text: string, label: string) => T | undefined;
+  /** Describes a valid value, for the error message. */
+  readonly expected: string;
+}
+
+const oneOf = <Word extends string>(...words: readonly Word[]): Form<Word> => ({
+  parse: (text) => words.find((word) => word === text),
+  expected: words.join(' or '),
+});
+
 const forms = {
-  hosts: [hostsIn, ''],
-  port: [portIn, 'a container port from 1 to 65535'],
-  path: [pathIn, pathForm],
-  secret: [(text: string) => /^[\w.-]{1,64}$/.exec(text)?.[0], 'the name of a secret'],
-  networks: [(text: string) => networksIn(text.split(/[\s,]+/)), networksForm],
-  hsts: [
-    (text: string) => (text === 'true' ? yearS * 1_000 : durationWithin(text, 0, 2_000 * yearS)),
-    'true, false or a duration of up to two years, such as 180d',
-  ],
-  probe: [(text: string) => (text === 'none' ? text : probeIn(text)), probeForm],
+  // `hostsIn` throws its own errors, so it needs no description.
+  hosts: { parse: hostsIn, expected: '' },
+  port: { parse: portIn, expected: 'a container port from 1 to 65535' },
+  path: { parse: pathIn, expected: pathForm },
+  secret: {
+    parse: (text: string) => /^[\w.-]{1,64}$/.exec(text)?.[0],
+    expected: 'the name of a secret',
+  },
+  networks: { parse: (text: string) => networksIn(text.split(/[\s,]+/)), expected: networksForm },
+  hsts: {
+    parse: (text: string) => (text === 'true' ? yearMs : durationWithin(text, 0, 2 * yearMs)),
+    expected: 'true, false or a duration of up to two years, such as 180d',
+  },
+  probe: { parse: (text: string) => (text === 'none' ? text : probeIn(text)), expected: probeForm },
   flag: oneOf('true', 'false'),
 } as const;
 
-/** Parses the route with this name. With `redirect-from`, a second route follows that redirects to the first. Without a host: `[]`. */
+/** Returns the label from which a route gets an option: its own, or else the main route's if the option is inherited. */
+function effectiveLabel(labels: Labels, routeName: string, option: Option): string {
+  const ownLabel = routeLabel(routeName, option);
+  const isInherited = !Object.hasOwn(labels, ownLabel) && !notInherited.includes(option);
+  return isInherited ? httpLabels[option] : ownLabel;
+}
+
+/**
+ * Parses the route with this name. Returns no route if it has no host. With `redirect-from`, it returns a second route, which redirects
+ * those hostnames to the first host.
+ */
 function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
-  /** Reads an option from the route's own label, or else from the main route's. `unset` is the value that turns the option off. */
-  const read = <T>(option: Option, [parse, expected]: Form<T>, unset?: string): T | undefined => {
-    const own = routeLabel(name, option);
-    const isOwn = Object.hasOwn(labels, own) || notInherited.includes(option);
-    const label = isOwn ? own : httpLabels[option];
+  /** Reads an option, and throws if it is invalid. Returns undefined if it is absent, or has the value `offText`. */
+  const read = <T>(
+    option: Option,
+    { parse, expected }: Form<T>,
+    offText?: string,
+  ): T | undefined => {
+    const label = effectiveLabel(labels, name, option);
     const text = labelOf(labels, label);
-    if (text === undefined || text === unset) return undefined;
+    if (text === undefined || text === offText) return undefined;
     const value = parse(text, label);
     if (value === undefined) throw invalid(`label ${label} must be ${expected}`);
     return value;
   };
-  const isSet = (option: Option): true | undefined =>
-    read(option, forms.flag) === 'true' || undefined;
+  const readFlag = (option: Option): true | undefined =>
+    read(option, forms.flag) === 'true' ? true : undefined;
+
   const hosts = read('host', forms.hosts);
   if (hosts === undefined) return [];
   const path = read('path', forms.path) ?? '';
@@ -159,9 +186,9 @@ function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
     options: compact({
       ...hsts,
       allow: read('allow', forms.networks, 'all'),
-      compresses: isSet('compress'),
-      stripsPrefix: isSet('stripPrefix'),
-      isSticky: isSet('sticky'),
+      compresses: readFlag('compress'),
+      stripsPrefix: readFlag('stripPrefix'),
+      isSticky: readFlag('sticky'),
       scheme: scheme === 'http' ? undefined : scheme,
     }),
   };
@@ -173,20 +200,34 @@ function routesNamed(labels: Labels, name: string): readonly HttpRoute[] {
 
 /** Parses a service's routes, and throws for invalid labels. Returns undefined for a service without routes. */
 export function checkHttpLabels(labels: Labels): readonly HttpRoute[] | undefined {
-  const options: readonly string[] = Object.values(httpLabels);
-  const own = httpLabelsIn(labels).filter((label) => options.includes(withoutRouteName(label)));
-  const names = new Set(own.map((label) => namedForm.exec(label)?.[1] ?? ''));
-  if (names.size > most.routes) throw invalid(`a service can have at most ${most.routes} routes`);
-  const routes = [...names].sort().flatMap((name) => routesNamed(labels, name));
+  const names = routeNamesIn(labels);
+  if (names.length > most.routes) throw invalid(`a service can have at most ${most.routes} routes`);
+  const routes = names.flatMap((name) => routesNamed(labels, name));
+  checkDistinctRoutes(routes);
+  const hasInvalidPort = exposedIn(labels).length < itemsOf(labels, httpLabels.expose).length;
+  if (hasInvalidPort)
+    throw invalid(`label ${httpLabels.expose} must be container ports, separated by commas`);
+  return routes.length > 0 ? routes : undefined;
+}
+
+/** Returns the sorted names of the routes for which the labels set any option. The main route's name is ''. */
+function routeNamesIn(labels: Labels): readonly string[] {
+  const genericLabels: readonly string[] = Object.values(httpLabels);
+  const optionLabels = httpLabelsIn(labels).filter((label) =>
+    genericLabels.includes(withoutRouteName(label)),
+  );
+  const names = new Set(optionLabels.map((label) => namedForm.exec(label)?.[1] ?? ''));
+  return [...names].sort();
+}
+
+/** Throws if two routes claim the same hostname and path. */
+function checkDistinctRoutes(routes: readonly HttpRoute[]): void {
   const claims = new Set<string>();
   for (const claim of routes.flatMap(({ hosts, path }) => hosts.map((host) => host + path))) {
     if (claims.has(claim))
       throw invalid(`the labels have two routes for ${claim}; give each its own host or path`);
     claims.add(claim);
   }
-  if (exposedIn(labels).length < itemsOf(labels, httpLabels.expose).length)
-    throw invalid(`label ${httpLabels.expose} must be container ports, separated by commas`);
-  return routes.length > 0 ? routes : undefined;
 }
 
 /** Caches the parsed routes, because each change of a route reads the labels of all services with routes. */

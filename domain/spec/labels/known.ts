@@ -67,9 +67,12 @@ export const knownLabels = {
   volume: Object.values(volumeBackupLabels),
   network: [],
 } as const satisfies Readonly<Record<string, readonly (keyof typeof labelDescriptions)[]>>;
+
+/** A kind of object that has labels. */
 type Holder = keyof typeof knownLabels;
 const holders = Object.keys(knownLabels) as readonly Holder[];
-const all: readonly string[] = Object.keys(labelDescriptions);
+const acceptedBy = (holder: Holder): readonly string[] => knownLabels[holder];
+const allLabelNames: readonly string[] = Object.keys(labelDescriptions);
 
 /** How to set a label on each kind of object. The text ends the error about a label that was put on the wrong kind. */
 const hints: Readonly<Record<Holder, string>> = {
@@ -83,29 +86,34 @@ const hints: Readonly<Record<Holder, string>> = {
 
 /** Reports whether a label has natswarm's prefix, or is within two edits of a known label: `natswam.schedule`, `natswarm-schedule`. */
 const resemblesOwnLabel = (name: string): boolean =>
-  /^\s*natswarm\./i.test(name) || nearest(name, all, 2) !== undefined;
+  /^\s*natswarm\./i.test(name) || nearest(name, allLabelNames, 2) !== undefined;
 
 /**
  * Throws for a label that looks like one of natswarm's, but does not exist for this kind of object.
  * @param before the object's present labels, which may stay
  */
 export function checkLabelNames(holder: Holder, labels: Labels, before: Labels = {}): void {
-  const accepted: readonly string[] = knownLabels[holder];
+  const accepted = acceptedBy(holder);
   for (const name of Object.keys(labels)) {
     // The label of a named HTTP route, such as `natswarm.http.admin.auth`, is listed as `natswarm.http.auth`.
     const genericName = withoutRouteName(name);
-    if (accepted.includes(genericName) || Object.hasOwn(before, name) || !resemblesOwnLabel(name))
-      continue;
-    const rightPlaces = holders
-      .filter((one) => (knownLabels[one] as readonly string[]).includes(genericName))
-      .map((one) => `the ${one}'s${hints[one]}`);
-    if (rightPlaces.length > 0) throw invalid(`label ${name} is ${rightPlaces.join('; or ')}`);
-    const hint =
-      accepted.length > 0
-        ? suggestionOrChoices(name, labelsOfSameRoute(name) ?? accepted)
-        : `: a ${holder} has none that begin with natswarm`;
-    throw invalid(`unknown label ${name}${hint}`);
+    if (accepted.includes(genericName) || Object.hasOwn(before, name)) continue;
+    if (resemblesOwnLabel(name)) throw invalid(refusalText(holder, name));
   }
+}
+
+/** Explains why a label is refused: it belongs on another kind of object, or it does not exist. */
+function refusalText(holder: Holder, name: string): string {
+  const genericName = withoutRouteName(name);
+  const rightPlaces = holders
+    .filter((one) => acceptedBy(one).includes(genericName))
+    .map((one) => `the ${one}'s${hints[one]}`);
+  if (rightPlaces.length > 0) return `label ${name} is ${rightPlaces.join('; or ')}`;
+
+  const accepted = acceptedBy(holder);
+  if (accepted.length === 0)
+    return `unknown label ${name}: a ${holder} has none that begin with natswarm`;
+  return `unknown label ${name}${suggestionOrChoices(name, labelsOfSameRoute(name) ?? accepted)}`;
 }
 
 /** Throws for unknown natswarm labels on a service or its containers. The labels in `before`, its present and previous specs, may stay. */

@@ -24,17 +24,21 @@ const interfaceName = /^(?![\d.]+$)[\w.-]{1,15}$/;
 const isBindTarget = (text: string): boolean =>
   ipv4Number(text) !== undefined || interfaceName.test(text);
 
-/** Returns the address or interface to which each individually bound port is published, by a key such as `8181/tcp`. */
-export const portBindingsIn = (labels: Labels): ReadonlyMap<string, string> =>
-  new Map(
-    labelOf(labels, names.bindPorts)
-      ?.split(',')
-      .map((entry) => {
-        const [, port = '', protocol = 'tcp', bindTarget = ''] =
-          /^([1-9]\d{0,4})(?:\/(tcp|udp|sctp))?=(.*)$/.exec(entry.trim()) ?? [];
-        return [`${port}/${protocol}`, bindTarget];
-      }),
-  );
+/** Matches an entry of the label `bind-ports`: `PORT=TARGET` or `PORT/PROTOCOL=TARGET`. */
+const bindingForm = /^([1-9]\d{0,4})(?:\/(tcp|udp|sctp))?=(.*)$/;
+
+/**
+ * Returns the address or interface to which each individually bound port is published, by a key such as `8181/tcp`. A malformed entry
+ * gets an empty target, which `checkPublishLabels` refuses.
+ */
+export function portBindingsIn(labels: Labels): ReadonlyMap<string, string> {
+  const bindings = new Map<string, string>();
+  for (const entry of labelOf(labels, names.bindPorts)?.split(',') ?? []) {
+    const [, port = '', protocol = 'tcp', bindTarget = ''] = bindingForm.exec(entry.trim()) ?? [];
+    bindings.set(`${port}/${protocol}`, bindTarget);
+  }
+  return bindings;
+}
 
 export function checkPublishLabels(labels: Labels): void {
   if (![...portBindingsIn(labels).values()].every(isBindTarget))

@@ -1,4 +1,10 @@
-/** Parses and validates a service's autoscaling settings. They are labels, because Docker's spec has no fields for them. */
+/**
+ * Parses and validates a service's autoscaling settings. They are labels, because Docker's spec has no fields for them.
+ *
+ * A replicated service autoscales between `min` and `max` replicas by one or more targets: CPU usage, memory usage, connections, or a
+ * custom metric, which the code calls "load". With `min=0` it also scales to zero while it is idle, and then needs no target.
+ * `scaleRuleOf` reads these settings from a stored spec, and ignores invalid values. `checkScaleLabels` refuses them in a new spec.
+ */
 import { durationWithin } from '../../common/duration.ts';
 import { limits } from '../../common/limits.ts';
 import { usesMesh } from '../../model/ports.ts';
@@ -44,7 +50,8 @@ export interface ScaleRule {
   readonly targets: readonly ScaleTarget[];
 }
 
-const flags: Readonly<Record<Measure, string>> = {
+/** The flag of `docker service create` that reserves each resource. */
+const reserveFlags: Readonly<Record<Measure, string>> = {
   cpu: '--reserve-cpu',
   memory: '--reserve-memory',
 };
@@ -56,6 +63,7 @@ function shareIn(text: string): number | undefined {
   return percent > 0 && percent <= percentMax ? percent / 100 : undefined;
 }
 
+/** Parses a whole number from `least` to the limit of replicas. Returns undefined for anything else. */
 function countIn(text: string, least = 1): number | undefined {
   const count = /^\d{1,6}$/.test(text) ? Number(text) : -1;
   return count >= least && count <= limits.replicasMax ? count : undefined;
@@ -69,7 +77,10 @@ function reservedBy({ Resources }: TaskSpec, measure: Measure): number {
     : (Reservations?.MemoryBytes ?? Limits?.MemoryBytes ?? 0);
 }
 
-function targetOf({ Labels, TaskTemplate }: RuledSpec, measure: Measure): ScaleTarget | undefined {
+function resourceTargetOf(
+  { Labels, TaskTemplate }: ScalingSpec,
+  measure: Measure,
+): ScaleTarget | undefined {
   const share = shareIn(labelOf(Labels, names[measure]) ?? '');
   const reserved = reservedBy(TaskTemplate, measure);
   return share === undefined || reserved <= 0 ? undefined : { measure, share, reserved };
@@ -90,10 +101,12 @@ export function loadSourceOf(labels: Labels): LoadSource | undefined {
 export const takesPushedMetric = (labels: Labels): boolean =>
   labelOf(labels, names.target) !== undefined && labelOf(labels, names.url) === undefined;
 
+/** Returns the target for the custom metric, or undefined unless the metric has a source and a positive target value. */
 function loadTargetOf(labels: Labels): ScaleTarget | undefined {
   const source = loadSourceOf(labels);
   const reserved = metricValueIn(labelOf(labels, names.target) ?? '', undefined) ?? 0;
-  if ((source === undefined && !takesPushedMetric(labels)) || reserved <= 0) return undefined;
+  const hasSource = source !== undefined || takesPushedMetric(labels);
+  if (!hasSource || reserved <= 0) return undefined;
   // A URL without a host (`ownPort`) is queried on each task. Any other URL, and a pushed metric, measure the whole service.
   return { measure: 'load', share: 1, reserved, isOfService: source?.ownPort === undefined };
 }
@@ -104,24 +117,34 @@ function connectionsTargetOf(labels: Labels): ScaleTarget | undefined {
   return reserved === undefined ? undefined : { measure: 'connections', share: 1, reserved };
 }
 
-type RuledSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'EndpointSpec'>;
+type ScalingSpec = Pick<ServiceSpec, 'Labels' | 'Mode' | 'TaskTemplate' | 'EndpointSpec'>;
 
 /** Reports whether the service scales to zero while it has no connections, which `natswarm.scale.min=0` enables. */
 const scalesToZero = (labels: Labels): boolean =>
   countIn(labelOf(labels, names.min) ?? '', 0) === 0;
 
 /** Returns the service's autoscaling rule, or undefined if it does not autoscale. */
-export function scaleRuleOf(spec: RuledSpec): ScaleRule | undefined {
-  // The maximum is required, except for a service that scales to zero, whose default maximum is one replica.
-  const max = countIn(labelOf(spec.Labels, names.max) ?? (scalesToZero(spec.Labels) ? '1' : ''));
+export function scaleRuleOf(spec: ScalingSpec): ScaleRule | undefined {
+  const { Labels } = spec;
+  const max = maxReplicasIn(Labels);
   if (max === undefined || spec.Mode.Replicated === undefined) return undefined;
-  const resourceTargets = (['cpu', 'memory'] as const).flatMap(
-    (measure) => targetOf(spec, measure) ?? [],
-  );
-  const others = [loadTargetOf(spec.Labels), connectionsTargetOf(spec.Labels)];
-  const targets = [...resourceTargets, ...others.filter((target) => target !== undefined)];
-  const min = Math.min(max, countIn(labelOf(spec.Labels, names.min) ?? '1', 0) ?? 1);
-  return targets.length === 0 && min > 0 ? undefined : { min, max, targets };
+  const targets = [
+    resourceTargetOf(spec, 'cpu'),
+    resourceTargetOf(spec, 'memory'),
+    loadTargetOf(Labels),
+    connectionsTargetOf(Labels),
+  ].filter((target) => target !== undefined);
+  const requestedMin = countIn(labelOf(Labels, names.min) ?? '1', 0) ?? 1;
+  const min = Math.min(max, requestedMin);
+  const autoscales = targets.length > 0 || min === 0;
+  return autoscales ? { min, max, targets } : undefined;
+}
+
+/** Returns the most replicas, or undefined if the label is invalid or missing. For a service that scales to zero, the default is 1. */
+function maxReplicasIn(labels: Labels): number | undefined {
+  const text = labelOf(labels, names.max);
+  if (text !== undefined) return countIn(text);
+  return scalesToZero(labels) ? 1 : undefined;
 }
 
 const idleMsDefault = 300_000;
@@ -131,17 +154,17 @@ const idleMsMax = 30 * 86_400_000;
 const idleIn = (text: string): number | undefined => durationWithin(text, idleMsMin, idleMsMax);
 
 /** Returns the time without connections after which the service scales to zero, ms, or undefined if it never does. */
-export const idleMsOf = (spec: RuledSpec): number | undefined =>
+export const idleMsOf = (spec: ScalingSpec): number | undefined =>
   scaleRuleOf(spec)?.min === 0
     ? (idleIn(labelOf(spec.Labels, names.idle) ?? '') ?? idleMsDefault)
     : undefined;
 
 /** Reports whether the service is scaled to zero until a client connects. */
-export const isAsleep = (spec: RuledSpec): boolean =>
+export const isAsleep = (spec: ScalingSpec): boolean =>
   spec.Mode.Replicated?.Replicas === 0 && idleMsOf(spec) !== undefined;
 
 /** Reports whether nodes count the service's connections. */
-export const isCounted = (spec: RuledSpec): boolean => {
+export const isCounted = (spec: ScalingSpec): boolean => {
   const { min, targets = [] } = scaleRuleOf(spec) ?? {};
   return min === 0 || targets.some(({ measure }) => measure === 'connections');
 };
@@ -150,10 +173,49 @@ export const isCounted = (spec: RuledSpec): boolean => {
 export const isMeasured = (labels: Labels): boolean =>
   labelOf(labels, names.cpu) !== undefined || labelOf(labels, names.memory) !== undefined;
 
-function checkLoadLabels(labels: Labels): void {
-  const [url, target, metric] = [names.url, names.target, names.metric].map((name) =>
-    labelOf(labels, name),
+/** Throws for autoscaling labels that are invalid, incomplete, or do not fit the service's spec. */
+export function checkScaleLabels(spec: ScalingSpec): void {
+  const { Labels, Mode } = spec;
+  // Errors that concern all autoscaling labels name the first one.
+  const firstLabel = scaleLabels.find((name) => labelOf(Labels, name) !== undefined);
+  if (firstLabel === undefined) return;
+  if (Mode.Replicated === undefined)
+    throw invalid(`label ${firstLabel} is for services in mode replicated`);
+  checkCountLabel(Labels, names.min, 0);
+  checkCountLabel(Labels, names.max, 1);
+  checkHasMax(Labels, firstLabel);
+  checkLoadLabels(Labels);
+  checkConnectionLabels(spec);
+  const hasMetric = isMeasured(Labels) || loadTargetOf(Labels) !== undefined || isCounted(spec);
+  if (!hasMetric)
+    throw invalid(
+      `label ${firstLabel} needs ${names.connections}, ${names.cpu}, ${names.memory} or ${names.target}`,
+    );
+  checkResourceLabels(spec);
+  checkMinNotAboveMax(spec);
+}
+
+function checkCountLabel(labels: Labels, name: string, least: number): void {
+  const text = labelOf(labels, name);
+  if (text !== undefined && countIn(text, least) === undefined)
+    throw invalid(`label ${name} must be a number from ${least} to ${limits.replicasMax}`);
+}
+
+/** Throws if the maximum is missing. Only a service that scales to zero and has no target may omit it. */
+function checkHasMax(labels: Labels, firstLabel: string): void {
+  if (labelOf(labels, names.max) !== undefined) return;
+  const targetLabel = [names.cpu, names.memory, names.url, names.target, names.connections].find(
+    (name) => labelOf(labels, name) !== undefined,
   );
+  const mayOmitMax = targetLabel === undefined && scalesToZero(labels);
+  if (!mayOmitMax) throw invalid(`label ${targetLabel ?? firstLabel} needs the label ${names.max}`);
+}
+
+/** Throws for invalid or incomplete labels of the custom metric. */
+function checkLoadLabels(labels: Labels): void {
+  const url = labelOf(labels, names.url);
+  const target = labelOf(labels, names.target);
+  const metric = labelOf(labels, names.metric);
   if (url === undefined && metric !== undefined)
     throw invalid(`label ${names.metric} needs the label ${names.url}`);
   if (url === undefined && target === undefined) return;
@@ -169,54 +231,30 @@ function checkLoadLabels(labels: Labels): void {
 }
 
 /** Reports whether the service has a virtual IP or a mesh port, which is where its connections are counted. */
-const hasEntrance = ({ EndpointSpec, TaskTemplate }: RuledSpec): boolean =>
+const hasVirtualIpOrMeshPort = ({ EndpointSpec, TaskTemplate }: ScalingSpec): boolean =>
   usesMesh(EndpointSpec) ||
   (EndpointSpec?.Mode !== 'dnsrr' && (TaskTemplate.Networks ?? []).length > 0);
 
-function checkConnectionLabels(spec: RuledSpec): void {
-  const [connections, idle] = [names.connections, names.idle].map((name) =>
-    labelOf(spec.Labels, name),
-  );
-  if (connections !== undefined && countIn(connections) === undefined)
-    throw invalid(`label ${names.connections} must be a number from 1 to ${limits.replicasMax}`);
+/** Throws for invalid labels of the two features that count connections: the target `connections`, and scale to zero. */
+function checkConnectionLabels(spec: ScalingSpec): void {
+  const connections = labelOf(spec.Labels, names.connections);
+  const idle = labelOf(spec.Labels, names.idle);
+  checkCountLabel(spec.Labels, names.connections, 1);
   const mayScaleToZero = scalesToZero(spec.Labels);
   if (idle !== undefined && !mayScaleToZero)
     throw invalid(`label ${names.idle} needs ${names.min}=0`);
   if (idle !== undefined && idleIn(idle) === undefined)
     throw invalid(`label ${names.idle} must be a duration from 30s to 30d, such as 10m`);
-  if ((connections !== undefined || mayScaleToZero) && !hasEntrance(spec))
-    throw invalid(
-      `label ${mayScaleToZero ? `${names.min}=0` : names.connections} requires a published port or a virtual IP: set --publish or --network`,
-    );
+  const countsConnections = connections !== undefined || mayScaleToZero;
+  if (!countsConnections || hasVirtualIpOrMeshPort(spec)) return;
+  const label = mayScaleToZero ? `${names.min}=0` : names.connections;
+  throw invalid(
+    `label ${label} requires a published port or a virtual IP: set --publish or --network`,
+  );
 }
 
-/** Throws for autoscaling labels that are invalid, incomplete, or do not fit the service's spec. */
-export function checkScaleLabels(spec: RuledSpec): void {
-  const { Labels, Mode, TaskTemplate } = spec;
-  const given = scaleLabels.find((name) => labelOf(Labels, name) !== undefined);
-  if (given === undefined) return;
-  if (Mode.Replicated === undefined)
-    throw invalid(`label ${given} is for services in mode replicated`);
-  for (const [name, least] of [
-    [names.min, 0],
-    [names.max, 1],
-  ] as const) {
-    const text = labelOf(Labels, name);
-    if (text !== undefined && countIn(text, least) === undefined)
-      throw invalid(`label ${name} must be a number from ${least} to ${limits.replicasMax}`);
-  }
-  const target = [names.cpu, names.memory, names.url, names.target, names.connections].find(
-    (name) => labelOf(Labels, name) !== undefined,
-  );
-  // Only a service that scales to zero and has no scaling target may omit the maximum, which is then 1.
-  if (labelOf(Labels, names.max) === undefined && (target !== undefined || !scalesToZero(Labels)))
-    throw invalid(`label ${target ?? given} needs the label ${names.max}`);
-  checkLoadLabels(Labels);
-  checkConnectionLabels(spec);
-  if (!isMeasured(Labels) && loadTargetOf(Labels) === undefined && !isCounted(spec))
-    throw invalid(
-      `label ${given} needs ${names.connections}, ${names.cpu}, ${names.memory} or ${names.target}`,
-    );
+/** Throws unless each `cpu` or `memory` target is a percentage of something that the task reserves. */
+function checkResourceLabels({ Labels, TaskTemplate }: ScalingSpec): void {
   for (const measure of ['cpu', 'memory'] as const) {
     const text = labelOf(Labels, names[measure]);
     if (text === undefined) continue;
@@ -226,10 +264,14 @@ export function checkScaleLabels(spec: RuledSpec): void {
       );
     if (reservedBy(TaskTemplate, measure) <= 0)
       throw invalid(
-        `label ${names[measure]} is a percentage of the task's reservation: set ${flags[measure]}`,
+        `label ${names[measure]} is a percentage of the task's reservation: set ${reserveFlags[measure]}`,
       );
   }
+}
+
+function checkMinNotAboveMax(spec: ScalingSpec): void {
   const { min = 1, max = 1 } = scaleRuleOf(spec) ?? {};
-  if (Number(labelOf(Labels, names.min) ?? min) > max)
+  // The label is read again, because the rule has already lowered `min` to `max`.
+  if (Number(labelOf(spec.Labels, names.min) ?? min) > max)
     throw invalid(`label ${names.min} must not be above ${names.max}`);
 }
