@@ -89,43 +89,22 @@ const leaveStopLimitMs = 15_000;
 const leaveForceLimitMs = 15_000;
 const leaveUnmountLimitMs = 15_000;
 
-/** Removes all task containers of a node by force. Never rejects. */
-export async function removeContainers({
-  clock,
-  executor,
-  nodeId,
-  log,
-}: Pick<AgentOptions, 'clock' | 'executor' | 'nodeId' | 'log'>): Promise<void> {
-  const scope = new AbortController();
-  const timer = clock.setTimeout(() => scope.abort(), leaveForceLimitMs);
-  try {
-    for (const id of await executor.taskIds(nodeId, scope.signal))
-      await executor.removeOrphan(id, scope.signal);
-  } catch (error) {
-    log('containers_left', { error: shortErrorText(error) }, 'warn');
-  } finally {
-    clock.clearTimeout(timer);
-  }
-}
-
 /** The agent's part `tasks`: applies assignments in order. */
 const workerLogic = fromCallback<{ readonly type: 'assign'; readonly assign: Assign }, Worker>(
   ({ input: worker, receive }) => receive(({ assign }) => worker.apply(assign)),
 );
 
 /**
- * Wraps a state machine as a "part", which is a supervised child actor of the agent. Each restart of a part has a new scope (an abort
- * signal), but the machine's logic is built only once. So `logicOf` receives a getter for the current scope.
+ * A node's agent. It runs the containers of assigned tasks, with or without a leader. This class builds the agent's "parts", which are
+ * supervised child actors, and connects them. The main ones are:
+ * - `session` registers with the leader, and passes its assignments to `tasks`.
+ * - `tasks` is the `Worker`, which runs the containers. Their statuses go back to the leader through the `Reporter`.
+ * - `engine` pings the Docker Engine, and tells `session` about outages.
+ * - `netplane` receives the network tables, from which the host's networking is configured.
+ *
+ * A "hook" adds a feature to the steps of a task, such as bus credentials. The hooks are fields here, so they survive restarts of parts.
+ * The agent ends in one of two ways: `stop` leaves the containers running, and `removeAll` removes them.
  */
-function scopedPart(logicOf: (scope: () => AbortSignal) => Part['logic']): Part {
-  let current = new AbortController().signal;
-  const input = (scope: AbortSignal): void => {
-    current = scope;
-  };
-  return { logic: logicOf(() => current), input };
-}
-
-/** A node's agent. It runs the containers of assigned tasks, with or without a leader. */
 export class Agent {
   readonly #options: AgentOptions;
   readonly #gate: TermGate;
@@ -133,8 +112,11 @@ export class Agent {
   readonly #reporter: Reporter;
   readonly #supervisor: Supervisor;
   readonly #mailboxes: Unsubscribe[] = [];
+  /** The worker of the part `tasks`. Each restart of that part replaces it. */
   #worker: Worker | undefined;
+  /** Set by the first `announceStop`, so that the leader is notified only once. */
   #stopAnnounced: Promise<void> | undefined;
+  /** Why the engine is unavailable, or undefined while it responds. */
   #engineError: string | undefined;
   #hasSession = false;
   #tables: NetworkTables | undefined;
@@ -192,7 +174,7 @@ export class Agent {
   /** Stops the agent and notifies the leader. Containers keep running, and this node's next agent adopts them. */
   async stop(): Promise<void> {
     await this.announceStop();
-    await this.#end();
+    await this.#stopParts();
   }
 
   /** Closes the session and notifies the leader, at most once. The tasks are not affected. The caller must call `stop` afterwards. */
@@ -218,7 +200,7 @@ export class Agent {
     }
   }
 
-  async #end(): Promise<void> {
+  async #stopParts(): Promise<void> {
     for (const close of this.#mailboxes.splice(0)) close();
     this.#forwards?.close();
     for (const part of [this.#reporter, this.#proxy, this.#sockets, this.#credentials])
@@ -238,7 +220,7 @@ export class Agent {
     await Promise.race([this.#worker?.dropAll(), pause(clock, leaveStopLimitMs, stopped.signal)]);
     stopped.abort();
     await leaveNotice;
-    await this.#end();
+    await this.#stopParts();
     await removeContainers(this.#options);
     await this.#unmountVolumes();
   }
@@ -417,4 +399,35 @@ export class Agent {
       input: (scope) => tunnelHandler({ ...this.#options, connect, scope }),
     };
   }
+}
+
+/** Removes all task containers of a node by force. Never rejects. */
+export async function removeContainers({
+  clock,
+  executor,
+  nodeId,
+  log,
+}: Pick<AgentOptions, 'clock' | 'executor' | 'nodeId' | 'log'>): Promise<void> {
+  const scope = new AbortController();
+  const timer = clock.setTimeout(() => scope.abort(), leaveForceLimitMs);
+  try {
+    for (const id of await executor.taskIds(nodeId, scope.signal))
+      await executor.removeOrphan(id, scope.signal);
+  } catch (error) {
+    log('containers_left', { error: shortErrorText(error) }, 'warn');
+  } finally {
+    clock.clearTimeout(timer);
+  }
+}
+
+/**
+ * Wraps a state machine as a part of the agent. Each restart of a part has a new scope (an abort signal), but the machine's logic is
+ * built only once. So `logicOf` receives a getter for the current scope.
+ */
+function scopedPart(logicOf: (scope: () => AbortSignal) => Part['logic']): Part {
+  let current = new AbortController().signal;
+  const input = (scope: AbortSignal): void => {
+    current = scope;
+  };
+  return { logic: logicOf(() => current), input };
 }

@@ -14,22 +14,13 @@ const pace = { firstMs: 250, maxMs: 1_000 } as const;
 const requestTimeoutMs = 2_000;
 
 /**
- * Requests a task's drain terms from the leader: the proxies' addresses, whether all proxies have dropped the task from their routes
- * (`isDropped`), and the drain timeout. Returns undefined if no leader responds.
- */
-async function requestDrainTerms(
-  { bus, nodeId }: UplinkPorts,
-  taskId: string,
-): Promise<DrainTerms | 'refused' | undefined> {
-  const reply = await bus
-    .request(subjects.agent(nodeId, 'serve'), { taskId, drains: true }, requestTimeoutMs)
-    .then(drainReplyFrom, () => undefined);
-  return reply?.ok === false ? 'refused' : reply;
-}
-
-/**
  * Waits until the HTTPS proxies have stopped routing to a task and its open requests have finished, or until the drain timeout.
  * Streams, such as WebSockets, might never finish, so they are not waited for.
+ *
+ * Each round has these steps:
+ * 1. Request the "terms" from the leader: the proxies' addresses, whether they have dropped the task, and the timeout.
+ * 2. List the task's connections from the proxies.
+ * 3. Once no proxy routes to the task, or the time is up, sort the connections into streams and requests. Return if no request is open.
  * @param closesStreams whether to close the streams; false if the task stays, because only its sidecar stops
  */
 export async function drain(
@@ -55,12 +46,17 @@ export async function drain(
     terms = response ?? terms;
     const limitMs = terms?.limitMs ?? drainLimitOf(task.serviceLabels);
     const isTimedOut = clock.now() - began >= limitMs;
+
     const connections = await routed.connections(terms?.proxies ?? []).catch(noteFailure);
     const hasExited = connections === undefined;
-    const hasListingFailed = connections === 'unknown';
-    if (hasExited || (hasListingFailed && isTimedOut)) return;
+    if (hasExited) return;
+    if (connections === 'unknown') {
+      if (isTimedOut) return;
+      continue;
+    }
     const isStillRouted = !terms?.isDropped;
-    if (hasListingFailed || (isStillRouted && !isTimedOut)) continue;
+    if (isStillRouted && !isTimedOut) continue;
+
     sorter ??= new StreamSorter(limitMs);
     // natswarm's own probes also come from the proxies' addresses.
     const clientConnections = connections.filter((one) => !isProbe(one));
@@ -70,4 +66,18 @@ export async function drain(
     if (requests === 0) return;
     if (isTimedOut) return log('drain_limit_reached', { task: task.id, requests, limitMs }, 'warn');
   }
+}
+
+/**
+ * Requests a task's drain terms from the leader: the proxies' addresses, whether all proxies have dropped the task from their routes
+ * (`isDropped`), and the drain timeout. Returns undefined if no leader responds.
+ */
+async function requestDrainTerms(
+  { bus, nodeId }: UplinkPorts,
+  taskId: string,
+): Promise<DrainTerms | 'refused' | undefined> {
+  const reply = await bus
+    .request(subjects.agent(nodeId, 'serve'), { taskId, drains: true }, requestTimeoutMs)
+    .then(drainReplyFrom, () => undefined);
+  return reply?.ok === false ? 'refused' : reply;
 }

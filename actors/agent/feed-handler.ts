@@ -75,7 +75,7 @@ export class FeedHandler<Open extends Opening> {
    * - Otherwise the reply only confirms that the stream is open.
    */
   #open(request: Open, reply: (response: FeedResponse) => void): void {
-    const { max, name, open } = this.#kind;
+    const { max, name } = this.#kind;
     const replyOpened = (): void =>
       reply({ ok: true, at: this.#ports.wallNow(), frames: new Uint8Array(), end: false });
     // The stream exists already if the manager repeats its request.
@@ -84,27 +84,31 @@ export class FeedHandler<Open extends Opening> {
       const text = `the node has reached its limit of ${max} streams of this kind (${name}); close some first`;
       return reply(refusal('ResourceExhausted', text));
     }
-    // Opening needs the actor's scope, so it happens in the callback of `start`, which runs at once.
-    let ports: Opened | undefined;
-    const logic = feedLogic(() => ports as Opened);
-    this.#feeds.start(request.stream, logic, (scope) => {
-      ports = open(request, scope);
-    });
-    const { ready, whole } = (ports as Opened | undefined) ?? {};
-    if (whole !== undefined)
-      return background(
-        this.#withTimeout(whole).then((response) => {
-          if (response === undefined) return replyOpened();
-          reply(response);
-          this.#feeds.get(request.stream)?.send({ type: 'close' });
-        }),
-        this.#ports.log,
-        'log_not_read',
-      );
+    const { ready, whole } = this.#startActor(request) ?? {};
+    if (whole !== undefined) {
+      const replied = this.#withTimeout(whole).then((response) => {
+        if (response === undefined) return replyOpened();
+        reply(response);
+        this.#feeds.get(request.stream)?.send({ type: 'close' });
+      });
+      return background(replied, this.#ports.log, 'log_not_read');
+    }
     if (ready === undefined) return replyOpened();
     ready.then(replyOpened, (error: unknown) => reply(refusal('Unavailable', errorText(error))));
   }
 
+  /** Starts a stream's actor, and returns the stream. Opening needs the actor's scope, so it happens in a callback that runs at once. */
+  #startActor(request: Open): Opened | undefined {
+    const { open } = this.#kind;
+    let stream: Opened | undefined;
+    const logic = feedLogic(() => stream as Opened);
+    this.#feeds.start(request.stream, logic, (scope) => {
+      stream = open(request, scope);
+    });
+    return stream;
+  }
+
+  /** Resolves with the whole stream, or with undefined after `wholeWaitMs`. */
   #withTimeout(whole: Promise<FeedResponse | undefined>): Promise<FeedResponse | undefined> {
     const { clock } = this.#ports;
     return new Promise((resolve, reject) => {

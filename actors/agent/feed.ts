@@ -3,16 +3,22 @@ import { wireFault } from '../../bus/wire-fault.ts';
 import type { Fault } from '../../domain/common/errors.ts';
 import { limits } from '../../domain/common/limits.ts';
 
-/** Buffers a stream for a manager that pulls it. The last response is kept, because it may have got lost. */
+/**
+ * Buffers a stream, such as a container's log, for a manager that pulls it. `fill` writes into the buffer, and `next` takes the next
+ * numbered response out of it. The last response is kept for `repeat`, because it may have got lost.
+ */
 export class Feed {
   readonly #wallNow: () => number;
   #frames: Uint8Array[] = [];
   #bytes = 0;
-  #end: 'open' | 'ended' | Fault = 'open';
+  /** The state of the source: still open, ended normally, or failed with this fault. */
+  #state: 'open' | 'ended' | Fault = 'open';
+  /** The number of the last response, or 0 before the first one. */
   #seq = 0;
-  #last: FeedResponse | undefined;
+  #lastResponse: FeedResponse | undefined;
   /** Resumes `fill`, which pauses while the buffer is full. */
   #resumeFilling: (() => void) | undefined;
+  /** Set while `whole` waits. Called after each piece and at the end. */
   #onProgress: (() => void) | undefined;
 
   constructor(wallNow: () => number) {
@@ -34,9 +40,9 @@ export class Feed {
         if (this.#bytes >= limits.logResponseBytesMax)
           await new Promise<void>((resolve) => (this.#resumeFilling = resolve));
       }
-      this.#end = 'ended';
+      this.#state = 'ended';
     } catch (error) {
-      this.#end = failure(error);
+      this.#state = failure(error);
     }
     onFirst();
     this.#onProgress?.();
@@ -47,9 +53,9 @@ export class Feed {
     return new Promise((resolve) => {
       this.#onProgress = () => {
         const fits = this.#seq === 0 && this.#bytes < bytesMax;
-        if (fits && this.#end === 'open') return;
+        if (fits && this.#state === 'open') return;
         this.#onProgress = undefined;
-        if (!fits || this.#end !== 'ended') return resolve(undefined);
+        if (!fits || this.#state !== 'ended') return resolve(undefined);
         resolve({ ok: true, at: this.#wallNow(), frames: Buffer.concat(this.#frames), end: true });
       };
     });
@@ -57,37 +63,38 @@ export class Feed {
 
   /** Reports whether `seq` is the sequence number of the last response. */
   isRepeat(seq: number): boolean {
-    return seq === this.#seq && this.#last !== undefined;
+    return seq === this.#seq && this.#lastResponse !== undefined;
   }
   isNext(seq: number): boolean {
     return seq === this.#seq + 1;
   }
   get hasUpdate(): boolean {
-    return this.#frames.length > 0 || this.#end !== 'open';
+    return this.#frames.length > 0 || this.#state !== 'open';
   }
 
   repeat(): FeedResponse {
-    return this.#last ?? this.#response(new Uint8Array());
+    return this.#lastResponse ?? this.#response(new Uint8Array());
   }
 
   /** Returns the next response, with at most `bytesMax` bytes or one longer piece. */
   next(bytesMax: number): FeedResponse {
     this.#seq += 1;
     const frames = this.#take(bytesMax);
-    // If the stream has failed, `#end` is its error, which is sent only after all buffered data.
+    const fault = typeof this.#state === 'object' ? this.#state : undefined;
     const isDrained = this.#frames.length === 0 && frames.length === 0;
-    this.#last =
-      isDrained && typeof this.#end === 'object'
-        ? { ok: false, error: wireFault(this.#end) }
-        : this.#response(frames);
-    return this.#last;
+    // A fault is sent only after all buffered data.
+    if (fault !== undefined && isDrained)
+      this.#lastResponse = { ok: false, error: wireFault(fault) };
+    else this.#lastResponse = this.#response(frames);
+    return this.#lastResponse;
   }
 
   #response(frames: Uint8Array): FeedResponse {
-    const end = this.#end === 'ended' && this.#frames.length === 0;
+    const end = this.#state === 'ended' && this.#frames.length === 0;
     return { ok: true, at: this.#wallNow(), frames, end };
   }
 
+  /** Removes the oldest pieces from the buffer, joins them, and lets `fill` continue. It takes at least one piece if there is any. */
   #take(bytesMax: number): Uint8Array {
     let count = 0;
     let size = 0;

@@ -10,7 +10,7 @@ import { respond } from '../../bus/wire-fault.ts';
 import { errorText, Fault } from '../../domain/common/errors.ts';
 import type { ImageSource } from '../../domain/orchestration/images/offer.ts';
 import { limits } from '../../domain/common/limits.ts';
-import type { ImageExchange } from './ports/images.ts';
+import type { ImageExchange, ImageProgress } from './ports/images.ts';
 
 /** An incoming image transfer that a manager has requested, as for `natswarm image push`. */
 interface Push {
@@ -27,7 +27,10 @@ const firstOf = (images: ImageList['images'], count: number): ImageList => ({
   left: Math.max(0, images.length - count),
 });
 
-/** Handles managers' requests about this node's images. */
+/**
+ * Handles managers' requests about this node's images: it lists, locates and removes them, and offers them to other nodes. A "push" is a
+ * request to fetch an image from other nodes, which the manager repeats until the transfer has ended.
+ */
 export class ImageHandler {
   readonly #images: ImageExchange;
   readonly #scope: AbortSignal;
@@ -58,12 +61,13 @@ export class ImageHandler {
     const request = imageRequestFrom(body);
     if (request === undefined) throw new Fault('InvalidArgument', 'not a request about images');
     // A field's presence gives the request's kind. The values of `list`, `names` and `fetched` are the maximum numbers of results.
-    // `fetched` lists the unused images that natswarm has downloaded. `pins` are the image IDs that a service has recorded for its builds.
     if ('push' in request) return { push: await this.#push(request.push, request.sources) };
+    // `pins` are the image IDs that a service has recorded for its local builds.
     if ('locate' in request)
       return { hasBuild: (await this.#images.locate(request.locate, request.pins)) !== undefined };
     if ('list' in request) return firstOf(await this.#images.list(request.only), request.list);
     if ('names' in request) return this.#names(request.names);
+    // `fetched` lists the unused images that natswarm has downloaded.
     if ('fetched' in request)
       return firstOf(await this.#images.fetched(request.keep), request.fetched);
     if ('cleanup' in request) return { removed: (await this.#images.cleanUp?.(request)) ?? [] };
@@ -101,13 +105,15 @@ export class ImageHandler {
   /** At the limit of transfers, forgets the oldest transfer that has ended. Throws if all transfers are still running. */
   #evictFinishedPush(): void {
     if (this.#pushes.size < limits.imagePushesMax) return;
-    const ended = [...this.#pushes].find(([, { state }]) => state.state !== 'fetching');
-    if (ended === undefined)
-      throw new Fault(
-        'ResourceExhausted',
-        'the node has reached its limit of concurrent image transfers',
-      );
-    this.#pushes.delete(ended[0]);
+    for (const [image, { state: progress }] of this.#pushes) {
+      if (progress.state === 'fetching') continue;
+      this.#pushes.delete(image);
+      return;
+    }
+    throw new Fault(
+      'ResourceExhausted',
+      'the node has reached its limit of concurrent image transfers',
+    );
   }
 
   /** Starts fetching an image from other nodes, or returns the transfer's state. The manager polls until the image has arrived. */
@@ -115,37 +121,41 @@ export class ImageHandler {
     const [source] = sources;
     if (source === undefined) throw new Fault('NotFound', `no node can serve ${image}`);
     const existing = this.#pushes.get(image);
-    // A transfer that has ended is forgotten, so a failure is reported once, and the next request starts over.
-    if (existing?.state.state !== 'fetching') this.#pushes.delete(image);
-    // `key` identifies the build. A success (`here`) is checked against the engine below, because the image may have been removed since.
-    if (existing?.sources[0]?.key === source.key && existing.state.state !== 'here') {
-      existing.sources = sources;
-      return existing.state;
+    if (existing !== undefined) {
+      const { state } = existing.state;
+      // A transfer that has ended is forgotten, so a failure is reported once, and the next request starts over.
+      if (state !== 'fetching') this.#pushes.delete(image);
+      const isSameBuild = existing.sources[0]?.key === source.key;
+      // A success (`here`) is checked against the engine below, because the image may have been removed since.
+      if (isSameBuild && state !== 'here') {
+        existing.sources = sources;
+        return existing.state;
+      }
     }
     if (await this.#images.has(image, source.key))
       return { ...initialPushState, state: 'here', percent: 100 };
     this.#evictFinishedPush();
     const push: Push = { sources, state: initialPushState };
     this.#pushes.set(image, push);
-    // The last argument, `isForced`, tags the fetched image with this name even if the name belongs to a newer image on this node.
-    this.#images
-      .fetch(
-        image,
-        async () => push.sources,
-        (progress) => {
-          push.state = { ...initialPushState, ...progress };
-        },
-        this.#scope,
-        true,
-      )
-      .then(
-        () => {
-          push.state = { ...push.state, state: 'here', percent: 100 };
-        },
-        (error: unknown) => {
-          push.state = { ...push.state, state: 'failed', error: errorText(error) };
-        },
-      );
+    this.#transfer(image, push);
     return push.state;
+  }
+
+  /** Fetches the image in the background, and keeps `push.state` up to date. */
+  #transfer(image: string, push: Push): void {
+    const latestSources = async (): Promise<Push['sources']> => push.sources;
+    const onProgress = (progress: ImageProgress): void => {
+      push.state = { ...initialPushState, ...progress };
+    };
+    // The fetched image gets this name even if the name belongs to a newer image on this node.
+    const isForced = true;
+    this.#images.fetch(image, latestSources, onProgress, this.#scope, isForced).then(
+      () => {
+        push.state = { ...push.state, state: 'here', percent: 100 };
+      },
+      (error: unknown) => {
+        push.state = { ...push.state, state: 'failed', error: errorText(error) };
+      },
+    );
   }
 }

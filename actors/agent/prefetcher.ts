@@ -44,11 +44,11 @@ export class Prefetcher {
 
   /** Handles one prefetch request and replies with the transfer's state. Never rejects. */
   handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
-    return respond(reply, async () => ({ fetch: await this.#report(body) }));
+    return respond(reply, async () => ({ fetch: await this.#poll(body) }));
   }
 
   /** Starts the requested transfer unless it is known, waits up to `holdMs` for its end, and returns its result or its progress. */
-  async #report(body: unknown): Promise<FetchReport> {
+  async #poll(body: unknown): Promise<FetchReport> {
     const { clock, scope } = this.#ports;
     const request = prefetchRequestFrom(body);
     if (request === undefined)
@@ -62,7 +62,8 @@ export class Prefetcher {
     const transfer = this.#transfers.get(key) ?? this.#begin(key, request);
     // The node has too many transfers, so this one begins with a later request.
     if (transfer === undefined) return { state: 'fetching' };
-    [transfer.request, transfer.requestedAt] = [request, clock.now()];
+    transfer.request = request;
+    transfer.requestedAt = clock.now();
     await untilDone(scope, (own) =>
       Promise.race([Promise.resolve(transfer.ended), pause(clock, holdMs, own)]),
     );
@@ -74,9 +75,9 @@ export class Prefetcher {
   #begin(key: string, request: PrefetchRequest): Transfer | undefined {
     const { executor, clock } = this.#ports;
     if (this.#transfers.size >= limits.imagePushesMax) {
-      const [finished] = [...this.#transfers].find(([, { result }]) => result) ?? [];
-      if (finished === undefined) return undefined;
-      this.#transfers.delete(finished);
+      const finishedKey = this.#oldestFinishedKey();
+      if (finishedKey === undefined) return undefined;
+      this.#transfers.delete(finishedKey);
     }
     const pull = executor.imagePull(
       request.prefetch,
@@ -89,6 +90,11 @@ export class Prefetcher {
     return transfer;
   }
 
+  #oldestFinishedKey(): string | undefined {
+    for (const [key, { result }] of this.#transfers) if (result !== undefined) return key;
+    return undefined;
+  }
+
   /** Runs a transfer and stores its result, which is `unknown` if the leader has stopped polling or the engine is unavailable. */
   async #run(transfer: Transfer): Promise<void> {
     const { clock, scope } = this.#ports;
@@ -98,23 +104,25 @@ export class Prefetcher {
       return { state: 'unknown' };
     };
     transfer.result = await untilDone(scope, (own) =>
-      Promise.race([this.#get(transfer, own), waitUntilAbandoned(own)]),
+      Promise.race([this.#getImage(transfer, own), waitUntilAbandoned(own)]),
     ).catch(() => ({ state: 'unknown' }));
   }
 
   /** Gets the image from the same sources as a task would. Rejects if the engine is unavailable. */
-  async #get(transfer: Transfer, scope: AbortSignal): Promise<FetchReport> {
+  async #getImage(transfer: Transfer, scope: AbortSignal): Promise<FetchReport> {
     const { pull } = transfer;
     const { prefetch: image, pins } = transfer.request;
     if (await pull.refresh(scope)) return { state: 'here' };
     // `pins` are the image IDs that the service has recorded for a local build. For these, other nodes are tried before the registry.
     const isPinned = pins.length > 0;
-    if (await (isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope)))
-      return { state: 'here' };
-    const fetchers = [() => pull.fetch(scope), () => this.#fromPeers(transfer, scope)];
+    const lookup = isPinned ? this.#ports.images?.locate(image, pins) : pull.isPresent(scope);
+    if (await lookup) return { state: 'here' };
+    const fromRegistry = (): Promise<FetchResult> => pull.fetch(scope);
+    const fromPeers = (): Promise<FetchResult> => this.#fromPeers(transfer, scope);
+    const fetchers = isPinned ? [fromPeers, fromRegistry] : [fromRegistry, fromPeers];
     const errors: string[] = [];
-    for (const get of isPinned ? fetchers.toReversed() : fetchers) {
-      const result = await get();
+    for (const fetchImage of fetchers) {
+      const result = await fetchImage();
       if (result === 'fetched') return { state: 'here' };
       if (result !== 'not-found') errors.push(result.error);
     }
@@ -124,10 +132,10 @@ export class Prefetcher {
   /** Fetches the image from other nodes. Resolves with `not-found` if no node offers it. */
   async #fromPeers(transfer: Transfer, scope: AbortSignal): Promise<FetchResult> {
     const { images } = this.#ports;
-    const { prefetch: image, sources: first } = transfer.request;
-    if (images === undefined || first.length === 0) return 'not-found';
+    const { prefetch: image, sources: initialSources } = transfer.request;
+    if (images === undefined || initialSources.length === 0) return 'not-found';
     const sources = async (): Promise<PrefetchRequest['sources']> =>
-      transfer.request.sources.length > 0 ? transfer.request.sources : first;
+      transfer.request.sources.length > 0 ? transfer.request.sources : initialSources;
     const onProgress = ({ percent }: ImageProgress): void => {
       transfer.percent = percent;
     };

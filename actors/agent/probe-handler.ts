@@ -34,7 +34,13 @@ interface Meter {
 
 const runningMax = { urls: limits.probesMax, routes: limits.routeProbesMax } as const;
 
-/** Handles managers' checks on this node: a URL during an update, ports before they are published, the tunnel, and task usage. */
+/**
+ * Handles four kinds of checks that managers run on this node:
+ * - Ports: which of these ports do the host's own programs listen on? It is asked before a port is published.
+ * - Usage: how much CPU and memory does each task use?
+ * - Tunnel: does the network tunnel reach these nodes, and how is its traffic sent?
+ * - URL: how does a task respond to an HTTP request? It is asked during an update, and for backends of the HTTPS proxy.
+ */
 export class ProbeHandler {
   readonly #probe: Probe;
   readonly #host: (HostListeners & NodeTunnel) | undefined;
@@ -51,40 +57,45 @@ export class ProbeHandler {
   /** Handles one request and replies with the result or the error. Never rejects. */
   handle({ body, reply }: Pick<BusMessage, 'body' | 'reply'>): Promise<void> {
     return respond(reply, async () => {
-      // Each parser returns undefined for other kinds of requests. `held` lists the ports on which the host's own programs listen.
+      // Each parser returns undefined for the other kinds of requests.
       const { ports } = portsRequestFrom(body) ?? {};
       if (ports !== undefined) return { held: (await this.#host?.heldPorts(ports)) ?? [] };
+
       if (usageRequestFrom(body) !== undefined && this.#meter !== undefined) {
         const measured = await this.#meter.measure();
         return { tasks: measured.map(({ task, used }) => ({ id: task.id, ...used })) };
       }
-      const request = tunnelRequestFrom(body);
-      if (request !== undefined && this.#host !== undefined)
-        return request.tunnel === 'probe'
-          ? this.#host.probeTunnel(request.peers)
-          : { mode: await this.#host.trafficMode() };
-      const probeRequest = probeRequestFrom(body);
-      const url = probeRequest && probeUrlIn(probeRequest.url);
-      if (probeRequest === undefined || url === undefined)
+
+      const tunnelRequest = tunnelRequestFrom(body);
+      if (tunnelRequest !== undefined && this.#host !== undefined) {
+        if (tunnelRequest.tunnel === 'probe') return this.#host.probeTunnel(tunnelRequest.peers);
+        return { mode: await this.#host.trafficMode() };
+      }
+
+      const urlRequest = probeRequestFrom(body);
+      const url = urlRequest && probeUrlIn(urlRequest.url);
+      if (urlRequest === undefined || url === undefined)
         throw new Fault('InvalidArgument', 'not a request for an address');
       // `route` is set if the probe tests a backend of the HTTPS proxy, rather than the URL of an update check.
-      const kind = probeRequest.route ? 'routes' : 'urls';
-      if (this.#running[kind] >= runningMax[kind])
-        throw new Fault(
-          'ResourceExhausted',
-          'the node has reached its limit of concurrent URL checks',
-        );
+      const { taskId, route } = urlRequest;
+      const kind = route ? 'routes' : 'urls';
+      this.#requireCapacity(kind);
       this.#running[kind] += 1;
       try {
-        const { text: _, ...outcome } = await this.#probe(
-          probeRequest.taskId,
-          url,
-          probeRequest.route,
-        );
+        // The response's body is not sent to the manager.
+        const { text: _, ...outcome } = await this.#probe(taskId, url, route);
         return outcome;
       } finally {
         this.#running[kind] -= 1;
       }
     });
+  }
+
+  #requireCapacity(kind: keyof typeof runningMax): void {
+    if (this.#running[kind] >= runningMax[kind])
+      throw new Fault(
+        'ResourceExhausted',
+        'the node has reached its limit of concurrent URL checks',
+      );
   }
 }

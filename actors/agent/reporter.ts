@@ -9,25 +9,33 @@ import type { StatusReporter, UplinkPorts } from './ports/agent.ts';
 import { shortErrorText } from './task-status.ts';
 import { sendToLeader, retryPauseMs } from './uplink.ts';
 
+type BatchEntry = readonly [taskId: string, status: TaskStatus];
+type Batch = readonly BatchEntry[];
+
 /** Time for the leader's commit before the report is repeated, ms. */
 const ackLimitMs = 5_000;
 
-/** Reports the newest status of each task, one request at a time, until the leader acknowledges it. Outlives sessions. */
+/**
+ * Reports the newest status of each task until the leader acknowledges it. It outlives sessions. A status goes through these steps:
+ * 1. It is pending, and a short timer runs so that the statuses of other tasks can join its batch.
+ * 2. When the timer fires, a report is "due". It is sent as soon as there is a session and no other request is under way.
+ * 3. An acknowledgement removes the status. After a failure it stays pending, and is sent again after a pause.
+ */
 export class Reporter implements StatusReporter {
   readonly #ports: UplinkPorts;
   /** The newest unacknowledged status of each task: bounded by the node's tasks. */
   readonly #pending = new Map<string, TaskStatus>();
   /** The timers that repeat notes, by task. */
-  readonly #repeats = new Map<string, number>();
+  readonly #noteTimers = new Map<string, number>();
   #hasSession = false;
   /** Whether a pending status should be sent now. */
   #isDue = false;
   /** Whether a request or a pause is active. */
-  #busy = false;
+  #isBusy = false;
   /** The timer of the pause after a failure. */
   #retryTimer: number | undefined;
   /** The timer during which statuses are collected, so that they are sent together. */
-  #gathering: { readonly timer: number; readonly until: number } | undefined;
+  #batchTimer: { readonly timer: number; readonly until: number } | undefined;
   #pace = reportPaceOf(0);
   #closed = false;
   #failures = 0;
@@ -44,12 +52,12 @@ export class Reporter implements StatusReporter {
   /** Queues a task's status for the leader. It replaces the task's unacknowledged status, and cancels the repeat of a note. */
   report(taskId: string, status: TaskStatus): void {
     if (this.#closed) return;
-    this.#ports.clock.clearTimeout(this.#repeats.get(taskId));
-    this.#repeats.delete(taskId);
+    this.#ports.clock.clearTimeout(this.#noteTimers.get(taskId));
+    this.#noteTimers.delete(taskId);
     this.#pending.set(taskId, status);
     // States before `running` only show progress, so they have their own batching delay. Both delays grow in large clusters.
     const isIntermediateState = taskStateRank[status.state] < taskStateRank.running;
-    this.#dueWithin(isIntermediateState ? this.#pace.stepMs : this.#pace.resultMs);
+    this.#scheduleSend(isIntermediateState ? this.#pace.stepMs : this.#pace.resultMs);
   }
 
   /**
@@ -60,20 +68,20 @@ export class Reporter implements StatusReporter {
     if (this.#closed) return;
     this.report(taskId, status);
     const afterMs = this.#pace.stepMs + 5 * limits.progressEveryMsMin;
-    this.#repeats.set(
+    this.#noteTimers.set(
       taskId,
       this.#ports.clock.setTimeout(() => this.report(taskId, status), afterMs),
     );
   }
 
   /** Schedules a report in `ms`, unless an earlier one is scheduled. */
-  #dueWithin(ms: number): void {
+  #scheduleSend(ms: number): void {
     if (ms === 0) return this.#markDue();
     const { clock } = this.#ports;
     const until = clock.now() + ms;
-    if (this.#gathering !== undefined && this.#gathering.until <= until) return;
-    clock.clearTimeout(this.#gathering?.timer);
-    this.#gathering = { timer: clock.setTimeout(() => this.#markDue(), ms), until };
+    if (this.#batchTimer !== undefined && this.#batchTimer.until <= until) return;
+    clock.clearTimeout(this.#batchTimer?.timer);
+    this.#batchTimer = { timer: clock.setTimeout(() => this.#markDue(), ms), until };
   }
 
   /** Records that a session has opened or closed. A new session ends the retry pause, because its leader accepts reports. */
@@ -90,48 +98,56 @@ export class Reporter implements StatusReporter {
   close(): void {
     this.#closed = true;
     this.#hasSession = false;
-    for (const timer of this.#repeats.values()) this.#ports.clock.clearTimeout(timer);
+    for (const timer of this.#noteTimers.values()) this.#ports.clock.clearTimeout(timer);
     this.#ports.clock.clearTimeout(this.#retryTimer);
-    this.#ports.clock.clearTimeout(this.#gathering?.timer);
+    this.#ports.clock.clearTimeout(this.#batchTimer?.timer);
   }
 
   #endPause(): void {
     this.#ports.clock.clearTimeout(this.#retryTimer);
     this.#retryTimer = undefined;
-    this.#busy = false;
+    this.#isBusy = false;
   }
 
   #markDue(): void {
-    this.#ports.clock.clearTimeout(this.#gathering?.timer);
-    this.#gathering = undefined;
+    this.#ports.clock.clearTimeout(this.#batchTimer?.timer);
+    this.#batchTimer = undefined;
     this.#isDue = true;
     this.#sendIfDue();
   }
 
   #sendIfDue(): void {
-    if (this.#busy || !this.#isDue || !this.#hasSession || this.#pending.size === 0) return;
-    this.#busy = true;
+    const canSend = this.#hasSession && !this.#isBusy;
+    const hasWork = this.#isDue && this.#pending.size > 0;
+    if (!canSend || !hasWork) return;
+    this.#isBusy = true;
     // Waits for the end of this turn, so that all statuses of one message or timer form one report.
     const sent = Promise.resolve()
       .then(() => this.#send())
       .catch((error: unknown) => {
-        this.#busy = false; // the next status tries again
+        this.#isBusy = false; // the next status tries again
         throw error;
       });
     background(sent, this.#ports.log, 'status_not_sent');
   }
 
   async #send(): Promise<void> {
-    const batch = this.#batch();
+    const batch = this.#nextBatch();
     this.#isDue = batch.length < this.#pending.size;
-    if (await this.#sendBatch(batch)) {
-      this.#failures = 0;
-      for (const [taskId, status] of batch)
-        if (this.#pending.get(taskId) === status) this.#pending.delete(taskId);
-      this.#busy = false;
-      this.#sendIfDue();
-      return;
-    }
+    if (await this.#sendBatch(batch)) this.#onAcknowledged(batch);
+    else this.#retryLater();
+  }
+
+  #onAcknowledged(batch: Batch): void {
+    this.#failures = 0;
+    // A task that has got a newer status during the request stays pending.
+    for (const [taskId, status] of batch)
+      if (this.#pending.get(taskId) === status) this.#pending.delete(taskId);
+    this.#isBusy = false;
+    this.#sendIfDue();
+  }
+
+  #retryLater(): void {
     this.#failures++;
     this.#isDue = true;
     if (this.#closed) return;
@@ -145,8 +161,8 @@ export class Reporter implements StatusReporter {
   }
 
   /** Returns the oldest pending statuses that fit into one message. */
-  #batch(): readonly (readonly [string, TaskStatus])[] {
-    const batch: (readonly [string, TaskStatus])[] = [];
+  #nextBatch(): Batch {
+    const batch: BatchEntry[] = [];
     let bytes = 0;
     for (const entry of this.#pending) {
       bytes += packedBytes(entry);
@@ -159,7 +175,7 @@ export class Reporter implements StatusReporter {
   }
 
   /** Sends a batch to the leader, and returns whether it was acknowledged. */
-  async #sendBatch(batch: readonly (readonly [string, TaskStatus])[]): Promise<boolean> {
+  async #sendBatch(batch: Batch): Promise<boolean> {
     const report: StatusReport = {
       updates: batch.map(([taskId, status]) => ({ taskId, status })),
     };

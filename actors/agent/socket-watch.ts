@@ -29,9 +29,14 @@ const repeatMs = 5_000;
 const fallbackVerdict: SocketsVerdict = { isReady: true, mustWait: false };
 
 /**
- * Polls the sockets of one routed task (a backend of the HTTPS proxy), and reports their changes to the leader. The leader's verdict
- * states whether the task is ready (`isReady`), whether a rollout must wait for the task (`mustWait`), and which ports to probe.
- * A probe is an HTTP request that a proxy sends to the task. A task is "silent" while a probed port does not respond.
+ * Tells the leader whether one routed task (a backend of the HTTPS proxy) can take requests. It repeats this check:
+ * 1. List the ports on which the task's container listens.
+ * 2. Report them to the leader, together with the latest probe results.
+ * 3. Apply the leader's "verdict": whether the task is ready (`isReady`), whether a rollout must wait for it (`mustWait`), and which
+ *    ports to probe.
+ *
+ * A "probe" is an HTTP request that a proxy sends to the task. Each probed port has its own actor, which runs between checks too.
+ * A task is "silent" while a probed port does not respond.
  */
 export class SocketWatch {
   readonly task: Task;
@@ -41,21 +46,21 @@ export class SocketWatch {
   #routed: RoutedTask | undefined;
   readonly #probes: Supervisor;
   /** The probe result of each port. `state` is `awaited` until the port responds, and then `given`. `isNew` means no result yet. */
-  #responses: readonly PortResponse[];
+  #probeResults: readonly PortResponse[];
   /**
    * The fields `probes` and `hasSuccessor` of the previous verdict. When either changes, all ports are probed again at once.
    * `hasSuccessor` means that an update depends on whether this task is still silent.
    */
-  #lastProbeOrders: unknown;
+  #probeSettings: unknown;
   #reportedAt = -Infinity;
   readonly #end = new AbortController();
   readonly #checked = new ChangeSignal();
   readonly #wakeUp = new ChangeSignal();
   /** The last report to the leader. Initially the report that came with the task's assignment. */
-  #last: TaskSockets | undefined;
+  #lastReport: TaskSockets | undefined;
   /** When the sockets last changed, or were last reported as closed (`closeFor`), on the clock, ms. */
   #changedAt: number;
-  /** The leader's response to `#last`. Undefined until the leader has accepted that report. */
+  /** The leader's response to `#lastReport`. Undefined until the leader has accepted that report. */
   #verdict: SocketsVerdict | undefined;
   /** Whether any verdict so far has found the task ready. */
   #wasReady = false;
@@ -77,8 +82,8 @@ export class SocketWatch {
     this.#ports = ports;
     this.task = task;
     this.#open = open;
-    this.#last = task.sockets;
-    this.#responses = task.sockets?.responses ?? [];
+    this.#lastReport = task.sockets;
+    this.#probeResults = task.sockets?.responses ?? [];
     const address = `agent/${ports.nodeId}/probes/${task.id}`;
     this.#probes = new Supervisor({ clock: ports.clock, report: ports.log, address });
     this.#wasRolloutWaiting = task.awaitsResponse === true;
@@ -91,7 +96,7 @@ export class SocketWatch {
     const { signal } = this.#end;
     while (!signal.aborted) {
       try {
-        await this.#round();
+        await this.#check();
         this.#failure = undefined;
       } catch (cause) {
         const error = shortErrorText(cause);
@@ -99,22 +104,31 @@ export class SocketWatch {
         this.#failure = { error, since: this.#failure?.since ?? clock.now() };
       }
       this.#checked.notify();
-      // A silent task is polled faster, because this node learns of the task's successor or of a changed label only from a verdict.
-      const isSilent = this.#responses.some(({ state, isNew }) => state !== 'given' && !isNew);
-      const { isReady, mustWait } = this.#verdict ?? {};
-      const pace = isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
-      const ms = pollMs(pace, clock.now() - this.#changedAt);
-      // The pause is skipped if a probe result has changed since the last report, so that the leader gets the result at once. After a
-      // failed check or a rejected report the pause is never skipped, because that would cause a busy loop.
-      if (
-        this.#failure !== undefined ||
-        this.#verdict === fallbackVerdict ||
-        sameData(this.#responses, this.#last?.responses)
-      )
+      const ms = pollMs(this.#pace(), clock.now() - this.#changedAt);
+      if (!this.#skipsPause())
         await untilDone(signal, (own) =>
           Promise.race([this.#wakeUp.next(own), pause(clock, ms, own)]),
         );
     }
+  }
+
+  /** Chooses the pauses between checks: long ones only for a task that is ready and responds. */
+  #pace(): (typeof paces)[keyof typeof paces] {
+    // A silent task is polled faster, because this node learns of the task's successor or of a changed label only from a verdict.
+    const isSilent = this.#probeResults.some(({ state, isNew }) => state !== 'given' && !isNew);
+    const { isReady, mustWait } = this.#verdict ?? {};
+    return isReady && !mustWait && !isSilent ? paces.ready : paces.starting;
+  }
+
+  /** Reports whether the next check follows at once, so that the leader gets a new probe result without delay. */
+  #skipsPause(): boolean {
+    // After a failed check or a rejected report, skipping the pause would cause a busy loop.
+    if (this.#failure !== undefined || this.#verdict === fallbackVerdict) return false;
+    return this.#hasUnreportedProbeResults();
+  }
+
+  #hasUnreportedProbeResults(): boolean {
+    return !sameData(this.#probeResults, this.#lastReport?.responses);
   }
 
   /**
@@ -157,7 +171,7 @@ export class SocketWatch {
   }
 
   /** Lists the task's sockets once, reports them to the leader if necessary, and applies its verdict. */
-  async #round(): Promise<void> {
+  async #check(): Promise<void> {
     this.#routed ??= await this.#open();
     const listed = await this.#routed.sockets();
     this.#hasExited = listed === undefined;
@@ -166,57 +180,69 @@ export class SocketWatch {
     const now = this.#ports.clock.now();
     const { isClosed } = this;
     const reportable = isClosed ? { ...listed, open: [], unreachable: [] } : listed;
-    const isSame = sameData(
-      { ...this.#last, isSettled: undefined, responses: undefined },
-      reportable,
-    );
-    if (!isSame || isClosed) this.#changedAt = now;
+    const previouslyListed = { ...this.#lastReport, isSettled: undefined, responses: undefined };
+    const isUnchanged = sameData(previouslyListed, reportable);
+    if (!isUnchanged || isClosed) this.#changedAt = now;
     // "Settled" means that the ports have been unchanged for so long that the application has probably finished starting.
-    const isSettled =
-      (isSame && this.#last?.isSettled) ||
-      hasSettled(reportable, now - this.#changedAt, this.#wasReady);
-    const sockets = { ...reportable, ...(isSettled && { isSettled }), responses: this.#responses };
-    // Until the leader lets the rollout continue, every round reports. After that, only changes and periodic repeats do.
-    const hasPassed = this.#verdict?.mustWait === false;
-    const isDue = !hasPassed || now - this.#reportedAt >= repeatMs;
-    if (!isDue && sameData(sockets, this.#last)) return;
-    this.#last = sockets;
+    const staysSettled = isUnchanged && this.#lastReport?.isSettled;
+    const isSettled = staysSettled || hasSettled(reportable, now - this.#changedAt, this.#wasReady);
+    const sockets = {
+      ...reportable,
+      ...(isSettled && { isSettled }),
+      responses: this.#probeResults,
+    };
+    if (!this.#mustReport(sockets, now)) return;
+    this.#lastReport = sockets;
     this.#reportedAt = now;
-    this.#verdict = await this.#report(sockets);
-    this.#wasRolloutWaiting = this.#verdict?.mustWait ?? this.#wasRolloutWaiting;
-    this.#wasReady ||= this.#verdict?.isReady === true;
-    if (this.#verdict) this.#syncProbes(this.#verdict);
+    this.#applyVerdict(await this.#report(sockets));
+  }
+
+  /** Until the leader lets the rollout continue, every check is reported. After that, only changes and periodic repeats are. */
+  #mustReport(sockets: TaskSockets, now: number): boolean {
+    const hasPassed = this.#verdict?.mustWait === false;
+    const isRepeatDue = now - this.#reportedAt >= repeatMs;
+    return !hasPassed || isRepeatDue || !sameData(sockets, this.#lastReport);
+  }
+
+  #applyVerdict(verdict: SocketsVerdict | undefined): void {
+    this.#verdict = verdict;
+    if (verdict === undefined) return;
+    this.#wasRolloutWaiting = verdict.mustWait;
+    this.#wasReady ||= verdict.isReady === true;
+    this.#syncProbes(verdict);
   }
 
   /**
-   * Runs one probe actor for each port in the verdict, and stops the actors of other ports. Until a verdict lists the ports, `#responses`
+   * Runs one probe actor for each port in the verdict, and stops the actors of other ports. Until a verdict lists the ports, `#probeResults`
    * keeps the results that an earlier agent has reported.
    */
   #syncProbes({ probes, hasSuccessor }: SocketsVerdict): void {
     if (probes === undefined) return;
     const { clock, log } = this.#ports;
-    const haveOrdersChanged = !sameData([probes, hasSuccessor], this.#lastProbeOrders);
-    this.#lastProbeOrders = [probes, hasSuccessor];
-    for (const [id, probe] of this.#probes.list())
-      if (!probes.some(({ port }) => `${port}` === id))
-        background(this.#probes.stop(id), log, 'task_hook_failed');
-      else if (haveOrdersChanged) probe.send({ type: 'again' });
-    const known = new Map(this.#responses.map((one) => [one.port, one]));
-    this.#responses = probes.map(
-      ({ port }) => known.get(port) ?? { port, state: 'awaited', isNew: true },
+    const haveSettingsChanged = !sameData([probes, hasSuccessor], this.#probeSettings);
+    this.#probeSettings = [probes, hasSuccessor];
+    for (const [id, probe] of this.#probes.list()) {
+      const isStillWanted = probes.some(({ port }) => `${port}` === id);
+      if (!isStillWanted) background(this.#probes.stop(id), log, 'task_hook_failed');
+      else if (haveSettingsChanged) probe.send({ type: 'again' });
+    }
+    const resultByPort = new Map(this.#probeResults.map((result) => [result.port, result]));
+    this.#probeResults = probes.map(
+      ({ port }) => resultByPort.get(port) ?? { port, state: 'awaited', isNew: true },
     );
-    for (const response of this.#responses.filter(({ port }) => !this.#probes.has(`${port}`)))
+    const withoutActor = this.#probeResults.filter(({ port }) => !this.#probes.has(`${port}`));
+    for (const response of withoutActor)
       this.#probes.start(`${response.port}`, probeMachine, () => ({
         clock,
         response,
         sendProbe: this.#sendProbe.bind(this, response.port),
-        onResponse: this.#onResponse.bind(this),
+        onResponse: this.#onProbeResult.bind(this),
       }));
   }
 
-  #onResponse(next: PortResponse): void {
-    this.#responses = this.#responses.map((one) => (one.port === next.port ? next : one));
-    if (!sameData(this.#responses, this.#last?.responses)) this.#wakeUp.notify();
+  #onProbeResult(result: PortResponse): void {
+    this.#probeResults = this.#probeResults.map((old) => (old.port === result.port ? result : old));
+    if (this.#hasUnreportedProbeResults()) this.#wakeUp.notify();
   }
 
   async #sendProbe(port: number, isMalformed: boolean): Promise<ProbeResult> {
@@ -230,7 +256,8 @@ export class SocketWatch {
       ),
     );
     if (reply === undefined) throw new Error('no proxy has sent the probe');
-    return reply.isClosed ? 'closed' : reply.isSilent ? 'silence' : 'response';
+    if (reply.isClosed) return 'closed';
+    return reply.isSilent ? 'silence' : 'response';
   }
 
   /** Sends the sockets to the leader and returns its verdict. Returns undefined without a reply, or after an error that may pass. */

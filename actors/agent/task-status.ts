@@ -18,7 +18,10 @@ import {
   type FoundContainer,
 } from './ports/executor.ts';
 
-// A task actor's decisions: how to continue, and what to report (swarm-compat §4.1).
+// The pure decisions of a task's actor (swarm-compat §4.1): how to continue after inspecting the container (`nextStepFor`), what to report
+// while the task lives (`liveStatus`), and what to report at its end (`endStatus`).
+// A task's states only advance: accepted, preparing, ready, starting, running, and then a final state. `isAdvance(a, b)` means that the
+// state `a` comes before `b`.
 
 /** The task's desired state, reduced to the three values that matter to its actor. */
 export type Desire = 'ready' | 'running' | 'shutdown';
@@ -33,18 +36,21 @@ export type NextStep = 'preparing' | 'starting' | 'running' | 'stopping' | 'ende
 /**
  * Decides how a task continues. A container is never started twice, even if a user started it the first time. A task that has reached
  * `starting` gets no new container either: if the task's container has disappeared, the result is `gone`.
- * `isAdvance(a, b)` means that the state `a` comes before `b`.
  * @param state the furthest state that the leader or this agent knows
  * @param stop whether the task should end in any case
  */
 export function nextStepFor(found: FoundContainer, state: TaskState, stop: boolean): NextStep {
   if (found.kind === 'running') {
     if (stop) return 'stopping';
-    return isAdvance(state, 'running') ? 'starting' : 'running'; // `starting` waits until it is healthy
+    // The step `starting` waits until the container is healthy.
+    const isBeforeRunning = isAdvance(state, 'running');
+    return isBeforeRunning ? 'starting' : 'running';
   }
   if (stop || found.kind === 'exited') return 'ended';
-  if (isAdvance(state, 'starting')) return 'preparing';
-  return found.kind === 'created' && state === 'starting' ? 'starting' : 'gone';
+  const isBeforeStarting = isAdvance(state, 'starting');
+  if (isBeforeStarting) return 'preparing';
+  const canResumeStart = found.kind === 'created' && state === 'starting';
+  return canResumeStart ? 'starting' : 'gone';
 }
 
 /** A status before it is reported, which gives it its time. */
@@ -97,27 +103,36 @@ export function liveStatus(
  * - `complete` otherwise.
  */
 export function endStatus(last: Progress, end: End): Progress | undefined {
-  const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
-  const exit = end.error instanceof EarlyExit ? end.error.exit : end.exit;
-  const container = containerOf((end.exit ?? exit)?.container ?? last.container);
-  const reason = reasonCodes.get(exit?.reason);
-  const warning = end.exit?.warning !== undefined && { err: shorten(end.exit.warning) };
-  // Tells the leader that the container completed by itself, and was not ended by a shutdown of its node.
-  const ownExitFields = end.exit?.kind === 'exited' && { exitedBeforeShutdown: true };
-  const status: Progress =
-    failure !== undefined
-      ? {
-          state: failureState(last.state),
-          message: last.message,
-          err: failure,
-          ...(reason && { reason }),
-          ...container,
-          ...(end.error instanceof FinalError && { isFinal: true }),
-        }
-      : end.stopped
-        ? { state: 'shutdown', message: 'shutdown', ...container }
-        : { state: 'complete', message: 'finished', ...container, ...warning, ...ownExitFields };
+  const status = finalStatus(last, end);
   return isAdvance(last.state, status.state) ? status : undefined;
+}
+
+function finalStatus(last: Progress, end: End): Progress {
+  // A container that exited during its start has its exit in the error.
+  const earlyExit = end.error instanceof EarlyExit ? end.error.exit : undefined;
+  const containerField = containerOf((end.exit ?? earlyExit)?.container ?? last.container);
+  const failure = end.failure ?? (end.stopped ? undefined : exitError(end.exit));
+  if (failure !== undefined) {
+    const reason = reasonCodes.get((earlyExit ?? end.exit)?.reason);
+    return {
+      state: failureState(last.state),
+      message: last.message,
+      err: failure,
+      ...(reason && { reason }),
+      ...containerField,
+      ...(end.error instanceof FinalError && { isFinal: true }),
+    };
+  }
+  if (end.stopped) return { state: 'shutdown', message: 'shutdown', ...containerField };
+  const warning = end.exit?.warning;
+  return {
+    state: 'complete',
+    message: 'finished',
+    ...containerField,
+    ...(warning !== undefined && { err: shorten(warning) }),
+    // Tells the leader that the container completed by itself, and was not ended by a shutdown of its node.
+    ...(end.exit?.kind === 'exited' && { exitedBeforeShutdown: true }),
+  };
 }
 
 const containerOf = (container: ContainerStatus | undefined): { container?: ContainerStatus } =>

@@ -67,7 +67,7 @@ export const notifyLeave = (ports: UplinkPorts): Promise<void> =>
     ports,
     'leave',
     {},
-    { timeoutMs: 1_500, wholeMs: 5_000, notTaken: 'leave_not_taken' },
+    { timeoutMs: 1_500, totalMs: 5_000, failureEvent: 'leave_not_taken' },
   );
 
 /** Notifies the leader that the daemon is stopping. It gives up soon, because a service manager waits for the exit. Never rejects. */
@@ -75,26 +75,30 @@ export const notifyStop = (ports: UplinkPorts): Promise<void> =>
   notifyWithRetry(ports, 'beat', { session: '', stops: true } satisfies Heartbeat, {
     // The timeout is short, so that the notice is repeated soon. A new leader ignores the notice until it has the lease.
     timeoutMs: 300,
-    wholeMs: 2_000,
-    notTaken: 'stop_not_taken',
+    totalMs: 2_000,
+    failureEvent: 'stop_not_taken',
   });
 
-/** Sends a message until the leader has recorded it or `wholeMs` has passed, because there may be no leader for a moment. */
+/** Sends a message until the leader has recorded it or `totalMs` has passed, because there may be no leader for a moment. */
 async function notifyWithRetry(
   ports: UplinkPorts,
   verb: AgentVerb,
   body: object,
-  { timeoutMs, wholeMs, notTaken }: { timeoutMs: number; wholeMs: number; notTaken: string },
+  {
+    timeoutMs,
+    totalMs,
+    failureEvent,
+  }: { timeoutMs: number; totalMs: number; failureEvent: string },
 ): Promise<void> {
   const { clock, random, log } = ports;
-  const until = clock.now() + wholeMs;
+  const until = clock.now() + totalMs;
   const neverAborted = new AbortController().signal;
   for (let failures = 1; ; failures++) {
     const result = await sendToLeader(ports, verb, body, timeoutMs);
     if (result.ok) return;
     const waitMs = retryPauseMs(failures, random());
     if (clock.now() + waitMs >= until)
-      return log(notTaken, { error: shortErrorText(result.error) }, 'warn');
+      return log(failureEvent, { error: shortErrorText(result.error) }, 'warn');
     await pause(clock, waitMs, neverAborted);
   }
 }
@@ -122,22 +126,34 @@ export async function requestAttachment(
   const { task } = reply;
   const scope = timeoutOn(clock, attachMs.networks);
   const spec = { ...task.spec, ContainerSpec: { ...task.spec.ContainerSpec, DNSConfig } };
-  const [place, names] = await Promise.all([
+  const [place, localNames] = await Promise.all([
     netplane.attach({ ...task, spec }, scope),
     makeLocal(task, scope),
   ]);
-  // Both lists are in the order of the spec's networks, so each network takes the next entry from the list of its kind.
-  const [overlays, locals] = [Object.entries(place?.endpoints ?? {}), [...names]];
-  const isLocal = new Set(localNetworks(task));
-  const endpoints = clusterNetworks(task.spec).map((id): [string, ChosenEndpoint | undefined] => {
-    if (!isLocal.has(id)) return overlays.shift() ?? [id, undefined];
-    return [locals.shift() ?? id, pluginAddressOn(task, id)];
-  });
   return {
     id: task.id,
-    endpoints: Object.fromEntries(endpoints),
+    endpoints: endpointsInSpecOrder(task, place?.endpoints ?? {}, localNames),
     ...(place && { engineDns: place.engineDns }),
   };
+}
+
+/**
+ * Merges a container's endpoints on overlay networks and on local networks, keyed by the networks' names in the engine. Both inputs are in
+ * the order of the spec's networks, so each network takes the next entry from the input of its kind.
+ */
+function endpointsInSpecOrder(
+  task: Task,
+  overlayEndpoints: ContainerPlace['endpoints'],
+  localNames: readonly string[],
+): ContainerPlace['endpoints'] {
+  const remainingOverlays = Object.entries(overlayEndpoints);
+  const remainingLocalNames = [...localNames];
+  const localIds = new Set(localNetworks(task));
+  const endpoints = clusterNetworks(task.spec).map((id): [string, ChosenEndpoint | undefined] => {
+    if (localIds.has(id)) return [remainingLocalNames.shift() ?? id, pluginAddressOn(task, id)];
+    return remainingOverlays.shift() ?? [id, undefined];
+  });
+  return Object.fromEntries(endpoints);
 }
 
 /** Timeout of one request for an object, and the pause before the next one, ms. */

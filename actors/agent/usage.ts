@@ -15,6 +15,11 @@ import { abortedError, type ContainerUsage, type Executor } from './ports/execut
 import type { ServiceClients } from './ports/networks.ts';
 import type { Probe, ProbeResponse } from './probe-handler.ts';
 
+// Sends the leader its inputs for autoscaling and for placement by usage. A periodic report has three kinds of measurements:
+// - "Usage" is a task's CPU and memory, as the engine reports them.
+// - "Load" is a task's custom metric, which is read over HTTP.
+// - "Connections" is the number of open connections to a service.
+
 export interface UsagePorts extends Pick<UplinkPorts, 'nodeId' | 'bus' | 'clock'> {
   readonly usage: NonNullable<Executor['usage']>;
   /** Reads a task's custom metric over HTTP. If absent, this node reports no custom metrics. */
@@ -29,16 +34,16 @@ export async function reportUsage(ports: UsagePorts, scope: AbortSignal): Promis
   const publish = (report: UsageReport): void =>
     bus.publish(subjects.agent(nodeId, 'usage'), report);
   // A connection is "held" while its service has no task. It is reported at once, so that the leader scales the service up from zero.
-  const off = clients?.onHeld((id) => publish({ tasks: [], held: [id] }));
+  const unsubscribe = clients?.onHeld((id) => publish({ tasks: [], held: [id] }));
   try {
-    await reportEach(ports, publish, scope);
+    await reportPeriodically(ports, publish, scope);
   } finally {
-    off?.();
+    unsubscribe?.();
   }
 }
 
 /** Periodically publishes the tasks' CPU and memory usage, their custom metrics (`load`), and the services' connection counts. */
-async function reportEach(
+async function reportPeriodically(
   ports: UsagePorts,
   publish: (report: UsageReport) => void,
   scope: AbortSignal,
@@ -53,20 +58,35 @@ async function reportEach(
       // After a failure no counts are sent, and the leader treats them as missing.
       ports.clients?.connections().catch(() => undefined),
     ]);
-    const ids = new Set([...usages.keys(), ...loads.keys()]);
-    const tasks = [...ids].flatMap((id) => {
-      const [last, usage, load] = [previousUsages.get(id), usages.get(id), loads.get(id)];
-      // CPU usage needs two readings.
-      if (usage !== undefined && last === undefined) return [];
-      const used = usage && last ? usageBetween(last, usage) : { cpu: 0, memory: 0 };
-      return [{ id, ...used, ...load }];
-    });
+    const tasks = taskEntries(previousUsages, usages, loads);
     previousUsages = usages;
     const connections = counts && connectionCounts(counts, servicesWithConnections);
-    servicesWithConnections = [...(counts ?? [])].flatMap(([id, open]) => (open > 0 ? id : []));
-    for (const report of reportsOf({ tasks, ...(connections && { connections }) })) publish(report);
+    servicesWithConnections = counts === undefined ? [] : connectedServiceIds(counts);
+    const report = connections === undefined ? { tasks } : { tasks, connections };
+    for (const part of splitReport(report)) publish(part);
   }
 }
+
+/** Combines each task's usage and load into its entry in the report. All maps are keyed by task ID. */
+function taskEntries(
+  previousUsages: ReadonlyMap<string, ContainerUsage>,
+  usages: ReadonlyMap<string, ContainerUsage>,
+  loads: ReadonlyMap<string, Load>,
+): UsageReport['tasks'] {
+  const ids = new Set([...usages.keys(), ...loads.keys()]);
+  return [...ids].flatMap((id) => {
+    const usage = usages.get(id);
+    const load = loads.get(id);
+    if (usage === undefined) return [{ id, cpu: 0, memory: 0, ...load }];
+    const previousUsage = previousUsages.get(id);
+    // CPU usage needs two readings, so a task is left out after its first one.
+    if (previousUsage === undefined) return [];
+    return [{ id, ...usageBetween(previousUsage, usage), ...load }];
+  });
+}
+
+const connectedServiceIds = (counts: ReadonlyMap<string, number>): readonly string[] =>
+  [...counts].filter(([, open]) => open > 0).map(([id]) => id);
 
 /** Returns the connection counts, with a 0 for services that had connections last time. The leader would otherwise keep the old count. */
 const connectionCounts = (
@@ -79,17 +99,16 @@ const connectionCounts = (
   }));
 
 /** Splits a report into parts of bounded size. An empty `connections` list is still sent, to show that this node counts connections. */
-function* reportsOf({ tasks, connections }: UsageReport): Generator<UsageReport> {
-  const sizes = [limits.taskUsagesSentMax, limits.servicesCountedMax] as const;
-  const parts = Math.max(
-    Math.ceil(tasks.length / sizes[0]),
-    connections === undefined ? 0 : Math.max(1, Math.ceil(connections.length / sizes[1])),
-  );
-  for (let n = 0; n < parts; n++)
+function* splitReport({ tasks, connections }: UsageReport): Generator<UsageReport> {
+  const { taskUsagesSentMax: tasksPerPart, servicesCountedMax: servicesPerPart } = limits;
+  const partsForTasks = Math.ceil(tasks.length / tasksPerPart);
+  const partsForConnections =
+    connections === undefined ? 0 : Math.max(1, Math.ceil(connections.length / servicesPerPart));
+  for (let n = 0; n < Math.max(partsForTasks, partsForConnections); n++)
     yield {
-      tasks: tasks.slice(n * sizes[0], (n + 1) * sizes[0]),
+      tasks: tasks.slice(n * tasksPerPart, (n + 1) * tasksPerPart),
       ...(connections !== undefined && {
-        connections: connections.slice(n * sizes[1], (n + 1) * sizes[1]),
+        connections: connections.slice(n * servicesPerPart, (n + 1) * servicesPerPart),
       }),
     };
 }
@@ -139,9 +158,10 @@ async function readCustomMetrics(
   const queriedServices = new Set<string>();
   const queries = tasks.map(async ({ id, serviceId, serviceLabels }) => {
     const source = loadSourceOf(serviceLabels);
+    if (source === undefined) return;
     // With `ownPort`, each task serves its own value. Otherwise the URL is the same for all tasks.
-    if (source === undefined || (source.ownPort === undefined && queriedServices.has(serviceId)))
-      return;
+    const isServiceWide = source.ownPort === undefined;
+    if (isServiceWide && queriedServices.has(serviceId)) return;
     queriedServices.add(serviceId);
     const load = await turns
       .run(() => probe(id, source), scope)

@@ -33,10 +33,11 @@ export interface WorkerPorts extends AgentPartPorts {
   readonly hooks: TaskHooks;
 }
 
+/** What the worker knows about one task, from its assignment until its container is removed. */
 interface Entry {
   task: Task;
   /** Whether `task` includes its spec. The leader assigns ended tasks without their specs. */
-  isWhole: boolean;
+  hasSpec: boolean;
   /** The furthest known status. */
   status: TaskStatus;
   readonly controller: Controller;
@@ -48,10 +49,19 @@ interface Entry {
   calls?: TaskEngine['calls'];
   /** Whether the task is no longer assigned to this node. Its container is then removed once the container has stopped. */
   leaving: boolean;
-  /** Whether an actor of this task has crashed (see `#exited`). */
+  /** Whether an actor of this task has crashed (see `#onActorExit`). */
   crashed: boolean;
   /** The trace span from the assignment until the task runs or has ended. Undefined if the assignment is not traced. */
   span: TraceSpan | undefined;
+}
+
+/** How a task was assigned. */
+interface Arrival {
+  /** Whether the assignment is part of the full set, rather than an increment. */
+  readonly isInFullSet: boolean;
+  /** Whether the task includes its spec. */
+  readonly hasSpec: boolean;
+  readonly traceparent?: string | undefined;
 }
 
 const removeRetryMs = 1_000;
@@ -73,11 +83,14 @@ export class Worker {
   readonly #actors: Supervisor;
   readonly #logic: ReturnType<typeof taskLogic>;
   readonly #operations = new Queue(limits.engineOperationsMax, abortedError);
-  #ready: Promise<void> | undefined;
+  /** The wait for an unavailable engine, while there is one. */
+  #engineWait: Promise<void> | undefined;
+  /** Resolves `dropAll` when the last task is removed. */
   #onEmpty: () => void = () => undefined;
   readonly #templates = new TaskTemplates();
-  /** The tasks of the full set that is being received. */
-  #fullSet: Set<string> | undefined;
+  /** The task IDs in the parts of the full set that have arrived so far. Undefined unless a full set is being received. */
+  #fullSetIds: Set<string> | undefined;
+  /** Whether a complete full set has ever arrived. */
   #hasFullSet = false;
   #sweeping = false;
   #sweepAgain = false;
@@ -97,7 +110,7 @@ export class Worker {
       report: ports.log,
       address: `agent/${ports.nodeId}/tasks`,
       registry: ports.registry,
-      onExit: (id, exit) => this.#exited(id, exit),
+      onExit: (id, exit) => this.#onActorExit(id, exit),
     });
     const end = (): void => background(this.#actors.stopAll(), ports.log, 'tasks_not_stopped');
     ports.scope.addEventListener('abort', end, { once: true });
@@ -106,13 +119,15 @@ export class Worker {
   /** Applies one part of the assignments, in the order of their numbers. Throws if a previous part is missing. */
   apply(assign: Assign): void {
     const { seq, full, more, generation, templates, put, ended, remove, traces } = assign;
-    if (full && seq === 1) this.#fullSet = new Set();
+    if (full && seq === 1) this.#fullSetIds = new Set();
     for (const template of templates) this.#templates.add(template, generation);
-    for (const task of put)
-      this.#put(taskFrom(task, this.#templates.of(task)), full, true, traces?.[task.id]);
-    for (const task of ended) this.#put(endedTaskFrom(task), full, false);
+    for (const task of put) {
+      const arrival = { isInFullSet: full, hasSpec: true, traceparent: traces?.[task.id] };
+      this.#put(taskFrom(task, this.#templates.of(task)), arrival);
+    }
+    for (const task of ended) this.#put(endedTaskFrom(task), { isInFullSet: full, hasSpec: false });
     for (const id of remove) {
-      this.#fullSet?.delete(id);
+      this.#fullSetIds?.delete(id);
       const entry = this.#entries.get(id);
       if (entry !== undefined) this.#drop(entry);
     }
@@ -124,8 +139,8 @@ export class Worker {
   /** Drops the tasks that the full set did not contain, releases the kept failed tasks, and starts a sweep for orphans. */
   #finishFullSet(): void {
     for (const entry of this.#entries.values())
-      if (this.#fullSet?.has(entry.task.id) === false) this.#drop(entry);
-    this.#fullSet = undefined;
+      if (this.#fullSetIds?.has(entry.task.id) === false) this.#drop(entry);
+    this.#fullSetIds = undefined;
     this.#hasFullSet = true;
     // Kept tasks are released only after the full set, because only then do the hooks know which resources the other tasks still use.
     for (const id of this.keptTaskIds()) this.#release(id);
@@ -142,7 +157,7 @@ export class Worker {
   /** Returns the keys of the cached task templates, which a leader in this generation of the state log need not send again. */
   templates(generation: number): readonly string[] {
     const staying = [...this.#entries.values()].filter(
-      ({ leaving, isWhole }) => !leaving && isWhole,
+      ({ leaving, hasSpec }) => !leaving && hasSpec,
     );
     return this.#templates.keysOf(
       staying.map(({ task }) => task),
@@ -190,47 +205,50 @@ export class Worker {
     });
   }
 
-  /**
-   * Adds an assigned task, or updates a known one.
-   * @param isInFullSet whether the assignment is part of the full set, rather than an increment
-   * @param isWhole whether `task` has its spec; ended tasks are assigned without it
-   */
-  #put(task: Task, isInFullSet: boolean, isWhole: boolean, traceparent?: string): void {
-    this.#fullSet?.add(task.id);
+  /** Adds an assigned task, or updates a known one. */
+  #put(task: Task, arrival: Arrival): void {
+    this.#fullSetIds?.add(task.id);
     const entry = this.#entries.get(task.id);
-    if (entry === undefined) return this.#add(task, isInFullSet, isWhole, traceparent);
+    if (entry === undefined) this.#add(task, arrival);
+    else this.#update(entry, task, arrival);
+  }
+
+  #update(entry: Entry, task: Task, { isInFullSet, hasSpec }: Arrival): void {
     const previousTask = entry.task;
-    if (isWhole && !entry.isWhole) {
-      entry.isWhole = true;
+    if (hasSpec && !entry.hasSpec) {
+      entry.hasSpec = true;
       this.#templates.use(task);
     }
     const { status, desired, isEvidence } = task;
-    entry.task = isWhole
+    entry.task = hasSpec
       ? task
       : { ...previousTask, status, desired, ...(isEvidence && { isEvidence }) };
     // After a restore or `--force-new-cluster`, the leader may lack a status that it once acknowledged. That status is reported again.
-    const hasOtherHealth =
-      entry.status.state === 'running' && isUnhealthy(task) !== isUnhealthy(entry);
-    const isLeaderBehind =
-      isAdvance(status.state, entry.status.state) || lacksUnnamedVolumes(status, entry.status);
-    if (isInFullSet && (isLeaderBehind || hasOtherHealth))
+    if (isInFullSet && leaderLacksStatus(task, entry))
       this.#ports.reporter.report(task.id, entry.status);
-    if (isInFullSet && isWhole) this.#ports.hooks.assigned(task, this.#ports.scope);
+    if (isInFullSet && hasSpec) this.#ports.hooks.assigned(task, this.#ports.scope);
     if (previousTask.desired !== task.desired) this.#sendDesiredState(task);
   }
 
-  #add(task: Task, isInFullSet: boolean, isWhole: boolean, traceparent?: string): void {
+  #add(task: Task, { isInFullSet, hasSpec, traceparent }: Arrival): void {
     const { executor, hooks, scope } = this.#ports;
     const span = tracer.begin('run', traceparent, { task: task.id, name: taskName(task) });
     const controller = executor.controller(task, hooks, span?.traceparent);
-    const drain = (own: AbortSignal): Promise<void> => hooks.drain(task, own);
-    const tolerates = (isHealthy: boolean): boolean => this.#graceOf(entry).tolerates(isHealthy);
-    const state = { status: task.status, leaving: false, crashed: false, span };
-    const entry: Entry = { task, isWhole, controller, drain, tolerates, ...state };
+    const entry: Entry = {
+      task,
+      hasSpec,
+      controller,
+      drain: (callScope) => hooks.drain(task, callScope),
+      tolerates: (isHealthy) => this.#graceOf(entry).tolerates(isHealthy),
+      status: task.status,
+      leaving: false,
+      crashed: false,
+      span,
+    };
     this.#entries.set(task.id, entry);
-    if (isWhole) this.#templates.use(task);
-    if (isInFullSet && isWhole) hooks.assigned(task, scope);
-    if (!hasEndedOnNode(task)) this.#start(entry);
+    if (hasSpec) this.#templates.use(task);
+    if (isInFullSet && hasSpec) hooks.assigned(task, scope);
+    if (!hasEndedOnNode(task)) this.#startActor(entry);
   }
 
   /** Returns the task's grace period for failing health checks, and creates it on first use. */
@@ -240,7 +258,7 @@ export class Worker {
     return (entry.grace ??= new HealthGrace({ clock, wallNow, current: () => entry, report }));
   }
 
-  #start(entry: Entry, failure?: string): void {
+  #startActor(entry: Entry, failure?: string): void {
     const { task, status } = entry;
     this.#actors.start(task.id, this.#logic, (scope) => {
       entry.calls = new EngineCalls(scope, this.#ports.log);
@@ -274,9 +292,9 @@ export class Worker {
 
   /** Logs which task runs in which container, and how it ended. */
   #logStatus(task: Task, { state, err, container }: TaskStatus): void {
-    const event = state === 'running' ? 'task_running' : isTerminal(state) ? 'task_ended' : '';
-    if (event === '') return;
-    // the status of a task that runs or has completed carries its warnings in `err`
+    if (state !== 'running' && !isTerminal(state)) return;
+    const event = state === 'running' ? 'task_running' : 'task_ended';
+    // For a task that runs or has completed, `err` is only a warning.
     const hasFailed = state !== 'running' && state !== 'complete';
     const fields = {
       task: task.id,
@@ -296,22 +314,25 @@ export class Worker {
    * - Otherwise, if the task is no longer assigned, its container is removed.
    * - Otherwise, after a second crash, the worker itself removes the container and reports the failure.
    */
-  #exited(id: string, exit: ChildExit): void {
+  #onActorExit(id: string, exit: ChildExit): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     if (exit.kind === 'error' && !entry.crashed) {
       entry.crashed = true;
-      this.#start(entry, `agent: ${failureText(entry.task, exit.error)}`);
+      this.#startActor(entry, `agent: ${failureText(entry.task, exit.error)}`);
       if (entry.leaving) this.#stop(entry);
     } else if (entry.leaving) this.#removeSoon(entry);
     else if (exit.kind === 'error') {
-      const failed = this.#fail(entry, `agent: ${failureText(entry.task, exit.error)}`);
+      const failed = this.#removeAndReportFailure(
+        entry,
+        `agent: ${failureText(entry.task, exit.error)}`,
+      );
       background(failed, this.#ports.log, 'failure_not_reported');
     }
   }
 
   /** Removes the container by force and then reports the failure, however long it takes. */
-  async #fail(entry: Entry, failure: string): Promise<void> {
+  async #removeAndReportFailure(entry: Entry, failure: string): Promise<void> {
     const { clock, wallNow, scope } = this.#ports;
     const { id } = entry.task;
     while (!(await this.#removeContainer(entry))) {
@@ -337,12 +358,12 @@ export class Worker {
 
   async #remove(entry: Entry): Promise<void> {
     const { id } = entry.task;
-    const gone = await this.#removeContainer(entry);
+    const isRemoved = await this.#removeContainer(entry);
     if (this.#ports.scope.aborted) return;
     this.#entries.delete(id);
-    if (entry.isWhole) this.#templates.release(entry.task);
+    if (entry.hasSpec) this.#templates.release(entry.task);
     if (this.#entries.size === 0) this.#onEmpty();
-    if (!gone) this.#ports.log('container_left', { task: id }, 'warn');
+    if (!isRemoved) this.#ports.log('container_left', { task: id }, 'warn');
   }
 
   #removeContainer({ task, controller }: Entry): Promise<boolean> {
@@ -380,10 +401,10 @@ export class Worker {
   /** Shares one wait for the engine between all callers. */
   #engineReady(): Promise<void> {
     const { executor, scope } = this.#ports;
-    this.#ready ??= executor.ready(scope).finally(() => {
-      this.#ready = undefined;
+    this.#engineWait ??= executor.ready(scope).finally(() => {
+      this.#engineWait = undefined;
     });
-    return this.#ready;
+    return this.#engineWait;
   }
 
   /** Retries an operation, and waits while the engine is unavailable. Resolves with false after too many other failures. */
@@ -403,10 +424,17 @@ export class Worker {
         log(event, { ...fields, error: task ? failureText(task, error) : shortErrorText(error) });
         if (!isRetryable(error)) tries++;
         await inScope([scope], (own) => pause(clock, removeRetryMs, own));
-        // it rejects only with the scope, which ends the loop
+        // The wait rejects only when the scope is aborted, which also ends the loop.
         await this.#engineReady().catch(() => undefined);
       }
     }
     return false;
   }
+}
+
+/** Reports whether the status that this node knows (`entry`) has something that the leader's copy of the task (`assigned`) lacks. */
+function leaderLacksStatus(assigned: Task, entry: Entry): boolean {
+  if (isAdvance(assigned.status.state, entry.status.state)) return true;
+  if (lacksUnnamedVolumes(assigned.status, entry.status)) return true;
+  return entry.status.state === 'running' && isUnhealthy(assigned) !== isUnhealthy(entry);
 }

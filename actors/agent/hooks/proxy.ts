@@ -25,10 +25,15 @@ const initialPosition: SitesRequest = { feed: '', version: 0 };
 /**
  * Keeps the configuration of this node's HTTPS proxy (Traefik) up to date, and checks it. A "site" is a host name that the proxy serves.
  * Without a leader, the proxy keeps its last configuration.
+ *
+ * The class has two sides:
+ * - As a task hook, it tracks this node's proxy tasks. `prepare` delays a proxy's container until its configuration is written, and
+ *   `started` begins the checks of its sites.
+ * - `run` long-polls the leader for changed sites while there is a proxy task, and writes each complete configuration to the files.
  */
 export class ProxyHook implements TaskHook {
   readonly #ports: UplinkPorts;
-  readonly #load: () => Promise<ProxyHost>;
+  readonly #loadHost: () => Promise<ProxyHost>;
   #host: Promise<ProxyHost> | undefined;
   /** IDs of this node's proxy tasks. */
   readonly #proxyTaskIds = new Set<string>();
@@ -37,10 +42,11 @@ export class ProxyHook implements TaskHook {
   readonly #changes = new ChangeSignal();
   /** Writes the configuration files, one write at a time. All calls of `next` during a write are served by one further write. */
   readonly #writes = new Rounds(async () => {
-    const [host, config] = [await this.host(), this.#config];
+    const host = await this.host();
+    const config = this.#config;
     if (config === undefined) return;
     await host.write([...this.#proxyTaskIds], config);
-    this.#written = config.sites;
+    this.#writtenSites = config.sites;
     this.#changes.notify();
   });
   /** The last version of the sites that this node has received. Versions are valid within one `feed`, which changes with the leader. */
@@ -48,20 +54,20 @@ export class ProxyHook implements TaskHook {
   /** The sites that the leader has sent, by host name. */
   #sites = new Map<string, Site>();
   /** Removed sites stay configured for a while, because a deploy that moves a domain may remove its route before it adds the new one. */
-  #removed = new RemovedSites();
+  #removedSites = new RemovedSites();
   /** The latest complete configuration, which includes the recently removed sites. Undefined until the leader has sent all sites. */
   #config: ProxyConfig | undefined;
   /** The sites in the last configuration that was written to the files. The check loops test these sites. */
-  #written: readonly Site[] = [];
+  #writtenSites: readonly Site[] = [];
 
   constructor(ports: UplinkPorts, load: () => Promise<ProxyHost>) {
     this.#ports = ports;
-    this.#load = load;
+    this.#loadHost = load;
   }
 
   async assigned(task: Task): Promise<void> {
     if (task.proxyRole !== 'proxy' || !isWanted(task.desired)) return;
-    this.#add(task.id);
+    this.#addProxyTask(task.id);
     if (task.status.state === 'running') await this.started(task);
   }
 
@@ -72,7 +78,7 @@ export class ProxyHook implements TaskHook {
   ): Promise<ContainerParts> {
     if (proxyRole !== 'proxy') return {};
     const source = await (await this.host()).prepare(id, root);
-    this.#add(id);
+    this.#addProxyTask(id);
     while (this.#config === undefined) {
       await this.#changes.next(scope);
       if (scope.aborted) throw abortedError();
@@ -82,7 +88,7 @@ export class ProxyHook implements TaskHook {
   }
 
   async starting({ id }: Task): Promise<void> {
-    if (this.#proxyTaskIds.has(id)) await this.#listen();
+    if (this.#proxyTaskIds.has(id)) await this.#serveChallenges();
   }
 
   /** Starts the checks again, because the leader may have lost their results. */
@@ -91,7 +97,7 @@ export class ProxyHook implements TaskHook {
     const scope = new AbortController();
     this.#checks.get(id)?.abort();
     this.#checks.set(id, scope);
-    const sites = (): readonly Site[] => this.#written;
+    const sites = (): readonly Site[] => this.#writtenSites;
     const ports = { ...this.#ports, host: await this.host(), sites, changes: this.#changes };
     background(checkProxy(ports, id, scope.signal), ports.log, 'proxy_not_checked');
   }
@@ -121,9 +127,9 @@ export class ProxyHook implements TaskHook {
           this.#position = initialPosition;
           await pause(clock, pollMs.wait, scope);
         });
-      // The last proxy task is gone, or this actor stops, so all state is reset. An adapter that failed to load is loaded again later.
-      [this.#position, this.#sites, this.#config] = [initialPosition, new Map(), undefined];
-      [this.#written, this.#removed] = [[], new RemovedSites()];
+      // The last proxy task is gone, or this actor stops.
+      this.#forgetSites();
+      // An adapter that failed to load is forgotten, so that it is loaded again later.
       await this.#host?.then(
         (host) => host.close(),
         () => (this.#host = undefined),
@@ -131,11 +137,19 @@ export class ProxyHook implements TaskHook {
     }
   }
 
+  #forgetSites(): void {
+    this.#position = initialPosition;
+    this.#sites = new Map();
+    this.#config = undefined;
+    this.#writtenSites = [];
+    this.#removedSites = new RemovedSites();
+  }
+
   /** Requests the next page of changed sites from the leader, and applies the configuration once it is complete. */
   async #poll(scope: AbortSignal): Promise<void> {
     const { bus, nodeId, clock } = this.#ports;
     const request = bus.request(subjects.agent(nodeId, 'sites'), this.#position, pollMs.wait);
-    // no response: no change, or no leader
+    // The request times out if nothing has changed, or if there is no leader.
     const reply = await within(scope, request).then(sitesReplyFrom, () => undefined);
     if (reply?.ok !== true) {
       if (this.#config) await this.#expireRemoved(this.#config);
@@ -147,7 +161,7 @@ export class ProxyHook implements TaskHook {
     // Changes arrive in pages. Only the last one has `hosts`, the list of all sites, and completes the configuration.
     if (hosts === undefined) return;
     const sites = hosts.toSorted().flatMap((host) => this.#sites.get(host) ?? []);
-    this.#removed.note(this.#sites.values(), new Set(hosts), clock.now());
+    this.#removedSites.note(this.#sites.values(), new Set(hosts), clock.now());
     this.#sites = new Map(sites.map((site) => [site.host, site]));
     await this.#apply({ sites: this.#withRemoved(sites), front, gateway, thumbprint });
     await pause(clock, pollMs.pause + sites.length * pollMs.pausePerSite, scope);
@@ -160,29 +174,29 @@ export class ProxyHook implements TaskHook {
   }
 
   #withRemoved(sites: readonly Site[]): readonly Site[] {
-    return [...sites, ...this.#removed.at(this.#ports.clock.now())];
+    return [...sites, ...this.#removedSites.at(this.#ports.clock.now())];
   }
 
   async #apply(config: ProxyConfig): Promise<void> {
     this.#config = config;
     this.#changes.notify();
     await this.#writes.next();
-    await this.#listen();
+    await this.#serveChallenges();
   }
 
-  #add(taskId: string): void {
+  #addProxyTask(taskId: string): void {
     this.#proxyTaskIds.add(taskId);
     this.#changes.notify();
   }
 
   /** Starts responding to ACME challenges, with which certificates are obtained. */
-  async #listen(): Promise<void> {
+  async #serveChallenges(): Promise<void> {
     const host = await this.host();
     if (this.#config) await host.listen(this.#config);
   }
 
   /** Returns the adapter that writes the proxy's files and observes its containers. It is loaded on first use. */
   host(): Promise<ProxyHost> {
-    return (this.#host ??= this.#load());
+    return (this.#host ??= this.#loadHost());
   }
 }
