@@ -84,29 +84,29 @@ interface Reply {
 /** The facade through which the daemon's API uses the swarm: membership changes, commands, reads, and requests to other nodes. */
 export class SwarmNode {
   readonly #ports: NodePorts;
-  readonly #own: OwnIdentity;
+  readonly #identity: OwnIdentity;
   readonly #parts: NodeParts;
   readonly #steps: NodeSteps;
   readonly #membership: ActorChild<typeof membershipMachine>;
   /** What is needed to send requests to actors on any node: the local actor registry, the bus and the clock. */
   readonly #reach: Reach;
-  readonly #names: ImageNames;
+  readonly #imageNames: ImageNames;
   readonly #logs: TaskLogs;
   readonly #listeners = new Set<(changes: readonly Applied[]) => void>();
   /** The callers that wait for a membership change, by the change's number. */
   readonly #replies = new Map<number, Reply>();
-  #lastChange = 0;
+  #lastChangeId = 0;
   #startedAt = 0;
 
   /** `supervisor` is the daemon's own. The node's parts are its children while the node is in a swarm. */
   constructor(ports: NodePorts, supervisor: Supervisor) {
     this.#ports = ports;
-    this.#own = new OwnIdentity(ports.disk);
+    this.#identity = new OwnIdentity(ports.disk);
     const emit: (event: MembershipEvent) => void = (event) => this.#membership.actor.send(event);
     this.#parts = new NodeParts({
       ports,
       supervisor,
-      own: this.#own,
+      own: this.#identity,
       emit,
       onChanges: (applied) => {
         for (const listener of this.#listeners) listener(applied);
@@ -115,7 +115,7 @@ export class SwarmNode {
     });
     this.#steps = new NodeSteps({
       ports,
-      own: this.#own,
+      own: this.#identity,
       parts: this.#parts,
       awaitManager: () => this.#awaitManager(),
       emit,
@@ -123,7 +123,7 @@ export class SwarmNode {
     this.#membership = this.#newMembership();
     const { running } = this.#parts;
     this.#reach = reachOf(ports, running);
-    this.#names = new ImageNames(ports.clock);
+    this.#imageNames = new ImageNames(ports.clock);
     const { random, newId } = ports;
     const view = () => running.current?.view();
     this.#logs = new TaskLogs({ ...this.#reach, view, random, newId });
@@ -136,10 +136,10 @@ export class SwarmNode {
     const logic = provideMembership({
       steps: this.#steps,
       facts: () => ({
-        identity: this.#own.current,
-        isLocked: this.#own.isLocked,
+        identity: this.#identity.current,
+        isLocked: this.#identity.isLocked,
         isConnected: parts.agent?.isConnected() === true,
-        leaveWarning: leaveWarning(parts.running.current?.view(), this.#own.current?.nodeId),
+        leaveWarning: leaveWarning(parts.running.current?.view(), this.#identity.current?.nodeId),
       }),
       report: ({ id = 0, result, error }) => {
         const reply = this.#replies.get(id);
@@ -163,10 +163,10 @@ export class SwarmNode {
     const { clock, disk, reportOf } = this.#ports;
     this.#startedAt = clock.now();
     disk.recover();
-    this.#own.load();
+    this.#identity.load();
     this.#membership.start();
     this.#membership.actor.send({ type: 'begin' });
-    const { current, isLocked } = this.#own;
+    const { current, isLocked } = this.#identity;
     if (current === undefined) disk.wipe();
     else if (isLocked) reportOf('membership')('locked', {}, 'warn');
     else this.#steps.resume(current);
@@ -175,25 +175,26 @@ export class SwarmNode {
   get #status(): NodeStatus {
     return this.#membership.actor.getSnapshot().context.status;
   }
-  #is(tag: 'joining' | 'replacing'): boolean {
+  #isInState(tag: 'joining' | 'replacing'): boolean {
     return this.#membership.actor.getSnapshot().hasTag(tag);
   }
   /** Waits until the node's status meets a condition. Rejects after the timeout. */
-  async #until(isMet: (status: NodeStatus) => boolean, timeoutMs: number): Promise<void> {
+  async #untilStatus(isMet: (status: NodeStatus) => boolean, timeoutMs: number): Promise<void> {
     const signal = timeoutOn(this.#ports.clock, timeoutMs);
     await waitFor(this.#membership.actor, ({ context }) => isMet(context.status), { signal });
   }
 
   /** Returns this node's swarm status, as `docker info` shows it. */
   local(): LocalState {
-    const { current, isLocked } = this.#own;
+    const { current, isLocked } = this.#identity;
     const { joining } = this.#steps;
     const status = this.#status;
     // This is called for every ping, so the fields that read files are lazy.
     const error = (): string =>
       isLocked ? dockerTexts.locked : (joining?.error ?? this.#warning(status));
     const remoteManagers = (): LocalState['remoteManagers'] =>
-      joining?.request.remoteAddrs.map((addr) => ({ nodeId: '', addr })) ?? this.#own.managers();
+      joining?.request.remoteAddrs.map((addr) => ({ nodeId: '', addr })) ??
+      this.#identity.managers();
     return {
       state: this.#state(status),
       encryptsNetworks: status.encryptsNetworks,
@@ -211,9 +212,9 @@ export class SwarmNode {
   }
 
   #state({ isArriving }: NodeStatus): LocalState['state'] {
-    if (this.#own.isLocked) return 'locked';
-    if (this.#own.current !== undefined) return isArriving ? 'pending' : 'active';
-    return this.#is('joining') ? 'pending' : 'inactive';
+    if (this.#identity.isLocked) return 'locked';
+    if (this.#identity.current !== undefined) return isArriving ? 'pending' : 'active';
+    return this.#isInState('joining') ? 'pending' : 'inactive';
   }
 
   /** Returns the most important warning for the user, or '' for none. */
@@ -230,25 +231,27 @@ export class SwarmNode {
   }
 
   /** Queues a membership change, and resolves when it is done. Changes are made one at a time. */
-  #change(change: MembershipChange): Promise<unknown> {
+  #requestChange(change: MembershipChange): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const id = ++this.#lastChange;
+      const id = ++this.#lastChangeId;
       this.#replies.set(id, { resolve, reject });
       this.#membership.actor.send({ type: 'change', change, id });
     });
   }
 
+  // Membership changes.
+
   async init(request: InitRequest): Promise<string> {
-    const nodeId = String(await this.#change({ kind: 'init', request }));
+    const nodeId = String(await this.#requestChange({ kind: 'init', request }));
     // Wait for the session, as a script's next command may query this node's ports and images. A timeout is no failure: the swarm exists.
-    await this.#until(({ hasSession }) => hasSession, firstSessionMs).catch(() => undefined);
+    await this.#untilStatus(({ hasSession }) => hasSession, firstSessionMs).catch(() => undefined);
     return nodeId;
   }
   async join(request: JoinRequest): Promise<void> {
     const deadline = this.#ports.clock.now() + joinTimeoutMs;
-    await this.#change({ kind: 'join', request });
-    if (this.#own.current === undefined) return;
-    await this.#until(hasArrived, deadline - this.#ports.clock.now()).catch(() => {
+    await this.#requestChange({ kind: 'join', request });
+    if (this.#identity.current === undefined) return;
+    await this.#untilStatus(hasArrived, deadline - this.#ports.clock.now()).catch(() => {
       throw daemonFault('Unavailable', dockerTexts.joinTimeout, 'join-continues');
     });
   }
@@ -259,14 +262,16 @@ export class SwarmNode {
   /** Closes the node's session before the machine stops its containers, so that they lose their traffic and are replaced. */
   readonly endSession = async (): Promise<void> => this.#parts.agent?.announceStop();
   async leave(force: boolean): Promise<void> {
-    await this.#change({ kind: 'leave', force });
+    await this.#requestChange({ kind: 'leave', force });
   }
   async unlock(key: string): Promise<void> {
-    await this.#change({ kind: 'unlock', key });
+    await this.#requestChange({ kind: 'unlock', key });
   }
   async follow(): Promise<void> {
-    await this.#change({ kind: 'follow' });
+    await this.#requestChange({ kind: 'follow' });
   }
+
+  // Commands and reads, which need this node's manager.
 
   async command(name: string, body: unknown): Promise<unknown> {
     return (await this.#withManager((manager) => manager.command(name, body))).result;
@@ -289,22 +294,18 @@ export class SwarmNode {
       try {
         return await operation(manager);
       } catch (error) {
-        // Retry only if this manager has been stopped or replaced, the node is still in a swarm, and the "no leader" error shows that
-        // nothing was done.
-        if (
-          manager === this.#parts.running.current ||
-          this.#own.current === undefined ||
-          !isNoLeader(error)
-        )
-          throw error;
+        const isSameManager = manager === this.#parts.running.current;
+        const hasLeftSwarm = this.#identity.current === undefined;
+        // Only a "no leader" error shows that nothing was done, so that a retry is safe.
+        if (isSameManager || hasLeftSwarm || !isNoLeader(error)) throw error;
       }
     }
   }
   /** Attaches a standalone container to swarm networks, and returns the addresses and DNS settings assigned to it. */
   async attach(request: AttachRequest): Promise<ContainerPlace> {
+    const shouldHaveAgent = this.#identity.current !== undefined && !this.#identity.isLocked;
     // After a restart, the API is served before the agent has connected.
-    if (this.#parts.agent === undefined && this.#own.current !== undefined && !this.#own.isLocked)
-      await this.#untilSession();
+    if (shouldHaveAgent && this.#parts.agent === undefined) await this.#untilSession();
     const { agent } = this.#parts;
     if (agent === undefined) throw daemonFault('Unavailable', dockerTexts.notInSwarm);
     return agent.attach(request);
@@ -330,9 +331,12 @@ export class SwarmNode {
   async leadLogFrom(nodeId: string): Promise<void> {
     await (await this.#awaitManager()).leadLogFrom(nodeId);
   }
+
+  // Queries of actors, images, volumes and networks. Most are sent to other nodes over the manager's bus.
+
   readonly tree = (): NodeTree => {
     const { registry, clock } = this.#ports;
-    return { nodeId: this.#own.current?.nodeId ?? '', ...treeOf(registry, clock.now()) };
+    return { nodeId: this.#identity.current?.nodeId ?? '', ...treeOf(registry, clock.now()) };
   };
   readonly trees = async (ids: readonly string[], clients: readonly string[] = []) => {
     await this.#awaitManager();
@@ -349,7 +353,7 @@ export class SwarmNode {
   }
   async resolveLocalImages(image: string): Promise<ResolvedImages> {
     const manager = await this.#awaitManager();
-    return this.#names.resolve(manager.bus, nodesWithImages(manager.view()), image);
+    return this.#imageNames.resolve(manager.bus, nodesWithImages(manager.view()), image);
   }
   async pushImage(
     image: string,
@@ -408,35 +412,39 @@ export class SwarmNode {
   }
 
   async #untilSession(): Promise<void> {
-    await this.#until(({ hasSession }) => hasSession, sessionTimeoutMs).catch(() => undefined);
+    await this.#untilStatus(({ hasSession }) => hasSession, sessionTimeoutMs).catch(
+      () => undefined,
+    );
   }
 
   /** Resolves with the manager as soon as it runs. Rejects with Docker's 503 texts outside a swarm, or if it does not come up. */
   #awaitManager(): Promise<Manager> {
-    const { current, isLocked } = this.#own;
+    const { current, isLocked } = this.#identity;
     if (current === undefined)
       return Promise.reject(daemonFault('Unavailable', dockerTexts.notManager));
     if (isLocked) return Promise.reject(daemonFault('Unavailable', dockerTexts.locked));
     if (!isManager(current)) return Promise.reject(daemonFault('Unavailable', dockerTexts.worker));
     const blockedReason = this.#parts.blockedReason(this.#status);
     if (blockedReason !== '') return Promise.reject(daemonFault('Unavailable', blockedReason));
-    // The timeout has three cases:
-    // - `changing` while the manager restarts for a membership change.
-    // - `request` if the manager has failed.
-    // - Otherwise `request`, or just after the daemon's start the remaining time that the manager may take to start (`startLeftMs`).
-    const { request, changing } = managerTimeoutMs;
     const startLeftMs = this.#startedAt + startTimeoutMs - this.#ports.clock.now();
-    return this.#parts.running.waitUntilSet(() => {
-      if (this.#isChanging()) return changing;
-      return hasManagerFailed(this.#status) ? request : Math.max(request, startLeftMs);
-    });
+    return this.#parts.running.waitUntilSet(() => this.#managerWaitMs(startLeftMs));
+  }
+
+  /**
+   * Returns how long a request waits for the manager.
+   * @param startLeftMs how much longer the manager may take for its first start; negative once the daemon has run for a while
+   */
+  #managerWaitMs(startLeftMs: number): number {
+    if (this.#isChanging()) return managerTimeoutMs.changing;
+    if (hasManagerFailed(this.#status)) return managerTimeoutMs.request;
+    return Math.max(managerTimeoutMs.request, startLeftMs);
   }
 
   /** Reports whether the manager's log membership is changing, or the node's parts are being replaced. */
   #isChanging(): boolean {
-    const { founding, joining } = this.#own.current ?? {};
+    const { founding, joining } = this.#identity.current ?? {};
     return (
-      this.#is('replacing') ||
+      this.#isInState('replacing') ||
       this.#status.isMoving ||
       founding !== undefined ||
       joining !== undefined

@@ -33,6 +33,9 @@ import { isManager, type NodeIdentity, type OwnAddresses } from '../identity.ts'
 import { renewalAddress } from '../membership/certificate/renewal.machine.ts';
 import type { MembershipEvent } from '../membership/membership.machine.ts';
 
+// Runs the agent as a child of the daemon. `runAgent` connects to the bus, builds the `Agent` from the host's adapters, and subscribes to
+// managers' requests. Beside the agent, it watches the machine's addresses and publishes the machine's load.
+
 /** Interval between checks of the machine's addresses, ms: there is no event for their changes. */
 const addressEveryMs = 5_000;
 
@@ -114,11 +117,94 @@ export interface AgentPartOptions {
 /** Another machine runs with this node's identity. */
 export class ClonedNode extends Error {}
 
+/** Runs the node's agent until `scope` ends. Rejects if the agent exceeds its restart limit, and with `ClonedNode` on a clone. */
+export async function runAgent(options: AgentPartOptions, scope: AbortSignal): Promise<void> {
+  const { ports, identity, emit, onAgent, runtime, report } = options;
+  const { files, settings } = ports;
+  const { nodeId } = identity();
+  const netplane = ports.netplane?.(nodeId);
+  const { clock, wallNow, random, newId, registry } = runtime;
+  background(watchAddress(options, scope), report, 'address_not_known');
+  // This starts before the connect, because containers and their networks must keep working without a manager.
+  if (netplane !== undefined)
+    background(netplane.maintain(clock, scope), report, 'networks_not_checked');
+  const bus = await ports.connect(identity(), serversOf(ports, identity()), report, scope);
+  const { promise: gaveUp, reject: giveUp } = Promise.withResolvers<never>();
+  const images = ports.images?.(identity(), report, scope);
+  const prefetcher = new Prefetcher({ executor: ports.executor, images, clock, scope });
+  const { imageHandler, imageParts } = images
+    ? shareImages(images, prefetcher, { bus, nodeId }, scope)
+    : {};
+  const volumes = ports.volumes?.(report);
+  const storage = storageHandlerOf(options, scope);
+  const agent = new Agent({
+    clock,
+    wallNow,
+    random,
+    newId,
+    registry,
+    ...settings,
+    nodeId,
+    bus,
+    executor: ports.executor,
+    describe: (signal) => describeNode(options, volumes, signal),
+    epochStore: files.terms,
+    ...(netplane !== undefined && { netplane, clients: netplane }),
+    ...(ports.fileStore !== undefined && { fileStore: ports.fileStore }),
+    ...(images !== undefined && { images, imageParts }),
+    ...(volumes !== undefined && { volumes }),
+    ...(ports.connectTo !== undefined && { connect: ports.connectTo }),
+    ...(ports.probe !== undefined && { probe: ports.probe }),
+    log: report,
+    onSession: (session) =>
+      emit({ type: 'part.status', status: { hasSession: session !== undefined } }),
+    onEscalate: (reason) => giveUp(reason),
+    onCloned: (reason) => giveUp(new ClonedNode(reason)),
+  });
+  onAgent(agent);
+  const prober =
+    ports.probe && new ProbeHandler(ports.probe, netplane, meterOf(options, agent, scope));
+  background(publishLoad(ports, { bus, nodeId, clock }, scope), report, 'load_not_known');
+  const handlers = { bus, nodeId, report, imageHandler, prober, volumes, storage, agent };
+  const unsubscribes = [
+    followMembership(options, { bus, nodeId }, agent),
+    ...serveManagers(handlers, scope),
+    // A CA rotation waits until the node's description shows the new certificate and roots.
+    files.onCertificates(() => agent.refresh()),
+  ];
+  agent.start();
+  try {
+    await Promise.race([aborted(scope), gaveUp]);
+  } finally {
+    onAgent(undefined);
+    emit({ type: 'part.status', status: { hasSession: false } });
+    for (const end of unsubscribes) end?.();
+    await agent.stop();
+    await Promise.all([bus.close(), images?.close()]);
+  }
+}
+
+/** Applies the leader's notices about the managers, the root certificates and this node's role. Returns the function that unsubscribes. */
+function followMembership(
+  options: AgentPartOptions,
+  { bus, nodeId }: { readonly bus: AgentBus; readonly nodeId: string },
+  agent: Agent,
+): () => void {
+  return bus.subscribe(subjects.node(nodeId, 'membership'), ({ body }) => {
+    const notice = membershipFrom(body);
+    if (notice === undefined) return;
+    const isFromFormerLeader = isNewer(options.ports.files.terms.load(), notice);
+    if (isFromFormerLeader) return;
+    applyNotice(options, notice, bus);
+    agent.setMembership(notice);
+  });
+}
+
 interface RequestHandlers {
   readonly bus: Bus;
   readonly nodeId: string;
   readonly report: Report;
-  readonly handler: Pick<ImageHandler, 'handle'> | undefined;
+  readonly imageHandler: Pick<ImageHandler, 'handle'> | undefined;
   readonly prober: ProbeHandler | undefined;
   readonly volumes: NodeVolumes | undefined;
   readonly storage: StorageHandler;
@@ -127,13 +213,13 @@ interface RequestHandlers {
 
 /** Subscribes to the managers' requests that concern neither tasks nor the session. Returns the functions that unsubscribe. */
 const serveManagers = (
-  { bus, nodeId, report, handler, prober, volumes, storage, agent }: RequestHandlers,
+  { bus, nodeId, report, imageHandler, prober, volumes, storage, agent }: RequestHandlers,
   scope: AbortSignal,
 ): readonly ((() => void) | undefined)[] => [
   // Without a subscriber, the manager's request fails at once.
-  handler &&
+  imageHandler &&
     bus.subscribe(subjects.node(nodeId, 'image'), (message) =>
-      background(handler.handle(message), report, 'image_not_offered'),
+      background(imageHandler.handle(message), report, 'image_not_offered'),
     ),
   prober &&
     bus.subscribe(subjects.node(nodeId, 'probe'), (message) =>
@@ -153,7 +239,7 @@ function shareImages(
   prefetcher: Prefetcher,
   { bus, nodeId }: Pick<RequestHandlers, 'bus' | 'nodeId'>,
   scope: AbortSignal,
-): Pick<RequestHandlers, 'handler'> & Pick<AgentOptions, 'imageParts'> {
+): Pick<RequestHandlers, 'imageHandler'> & Pick<AgentOptions, 'imageParts'> {
   const notify = (): boolean => {
     bus.publish(subjects.agent(nodeId, 'image'), imagesNotice);
     return bus.isConnected();
@@ -167,7 +253,7 @@ function shareImages(
   };
   const handle: ImageHandler['handle'] = (message) =>
     (prefetchRequestFrom(message.body) ? prefetcher : handler).handle(message);
-  return { handler: { handle }, imageParts };
+  return { imageHandler: { handle }, imageParts };
 }
 
 function storageHandlerOf(
@@ -178,77 +264,6 @@ function storageHandlerOf(
   const predecessors = control && { nodeId: identity().nodeId, control };
   const { storage, files } = ports;
   return new StorageHandler({ storage, predecessors, clock, terms: files.terms, scope });
-}
-
-/** Runs the node's agent until `scope` ends. Rejects if the agent exceeds its restart limit, and with `ClonedNode` on a clone. */
-export async function runAgent(options: AgentPartOptions, scope: AbortSignal): Promise<void> {
-  const { ports, identity, emit, onAgent, runtime, report } = options;
-  const { files, settings } = ports;
-  const { nodeId } = identity();
-  const netplane = ports.netplane?.(nodeId);
-  const { clock, wallNow, random, newId, registry } = runtime;
-  background(watchAddress(options, scope), report, 'address_not_known');
-  // containers run on while there is no leader, and so do their networks
-  if (netplane !== undefined)
-    background(netplane.maintain(clock, scope), report, 'networks_not_checked');
-  const bus = await ports.connect(identity(), serversOf(ports, identity()), report, scope);
-  const { promise: gaveUp, reject: giveUp } = Promise.withResolvers<never>();
-  const images = ports.images?.(identity(), report, scope);
-  const prefetcher = new Prefetcher({ executor: ports.executor, images, clock, scope });
-  const { handler, imageParts } = images
-    ? shareImages(images, prefetcher, { bus, nodeId }, scope)
-    : {};
-  const volumes = ports.volumes?.(report);
-  const storage = storageHandlerOf(options, scope);
-  const agent = new Agent({
-    clock,
-    wallNow,
-    random,
-    newId,
-    registry,
-    ...settings,
-    nodeId,
-    bus,
-    executor: ports.executor,
-    describe: (signal) => describe(options, volumes, signal),
-    epochStore: files.terms,
-    ...(netplane !== undefined && { netplane, clients: netplane }),
-    ...(ports.fileStore !== undefined && { fileStore: ports.fileStore }),
-    ...(images !== undefined && { images, imageParts }),
-    ...(volumes !== undefined && { volumes }),
-    ...(ports.connectTo !== undefined && { connect: ports.connectTo }),
-    ...(ports.probe !== undefined && { probe: ports.probe }),
-    log: report,
-    onSession: (session) =>
-      emit({ type: 'part.status', status: { hasSession: session !== undefined } }),
-    onEscalate: (reason) => giveUp(reason),
-    onCloned: (reason) => giveUp(new ClonedNode(reason)),
-  });
-  onAgent(agent);
-  const prober =
-    ports.probe && new ProbeHandler(ports.probe, netplane, meterOf(options, agent, scope));
-  background(publishLoad(ports, { bus, nodeId, clock }, scope), report, 'load_not_known');
-  const unsubscribes = [
-    bus.subscribe(subjects.node(nodeId, 'membership'), ({ body }) => {
-      const notice = membershipFrom(body);
-      if (notice === undefined || isNewer(files.terms.load(), notice)) return;
-      applyNotice(options, notice, bus);
-      agent.setMembership(notice);
-    }),
-    ...serveManagers({ bus, nodeId, report, handler, prober, volumes, storage, agent }, scope),
-    // the node's description contains its certificate and its roots; a rotation waits for it
-    files.onCertificates(() => agent.refresh()),
-  ];
-  agent.start();
-  try {
-    await Promise.race([aborted(scope), gaveUp]);
-  } finally {
-    onAgent(undefined);
-    emit({ type: 'part.status', status: { hasSession: false } });
-    for (const end of unsubscribes) end?.();
-    await agent.stop();
-    await Promise.all([bus.close(), images?.close()]);
-  }
 }
 
 /** Returns the meter of the agent's tasks. It is idle between requests, unless the node's metrics need it. */
@@ -332,8 +347,8 @@ function serversOf(
   { files, ownServer }: Pick<AgentPorts, 'files' | 'ownServer'>,
   identity: NodeIdentity,
 ): readonly string[] {
-  const isPlaced = isManager(identity) && identity.joining === undefined;
-  return isPlaced ? [ownServer(identity)] : files.managers().map(({ bus }) => bus);
+  const usesOwnServer = isManager(identity) && identity.joining === undefined;
+  return usesOwnServer ? [ownServer(identity)] : files.managers().map(({ bus }) => bus);
 }
 
 const isIssuerOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean =>
@@ -343,7 +358,7 @@ const isIssuerOf = (issuer: MembershipNotice['issuer'], held: NodeTls): boolean 
  * Returns the engine's description, extended by what only the node knows, such as its address and its certificate. Also emits the status
  * of the engine and of the networks.
  */
-async function describe(
+async function describeNode(
   { ports: { executor, files, netplane }, identity, emit }: AgentPartOptions,
   volumes: NodeVolumes | undefined,
   scope: AbortSignal,

@@ -11,89 +11,10 @@ import type { LogFollower } from './log-follower.ts';
 import type { OwnManager } from './own-manager.ts';
 import type { ManagerFiles, ManagerLinks } from './ports.ts';
 
-/** Interval between checks of a copy that is in progress, ms. */
-const copyPolls = { firstMs: 50, maxMs: 300 } as const;
-
-/**
- * Resolves when the log has an up-to-date copy on this manager's server. Rejects when the scope ends.
- * @param onWaiting receives what is missing, and '' in the end
- */
-export async function untilCopied(
-  group: Pick<LogGroup, 'survey'>,
-  nodeId: string,
-  clock: Clock,
-  scope: AbortSignal,
-  onWaiting: (why: string) => void = () => undefined,
-): Promise<void> {
-  for (const began = clock.now(); ;) {
-    const why = await group.survey().then(
-      (survey) => missingReplicaReason(survey, nodeId),
-      () => 'the state log servers are not responding',
-    );
-    scope.throwIfAborted();
-    onWaiting(why ?? '');
-    if (why === undefined) return;
-    await pause(clock, pollMs(copyPolls, clock.now() - began), scope);
-    scope.throwIfAborted();
-  }
-}
-
-/**
- * Times for checking that this manager's nats-server is in the JetStream cluster, ms: the interval while that is in doubt (`check`), the
- * interval while the server is a member (`checkAsMember`), and how long the server must have been missing (`whole`). A JetStream leader
- * that has lost the other servers may wrongly report this server as missing, but such a leader steps down within half of `whole`.
- */
-const forgottenMs = { check: 5_000, checkAsMember: 15_000, whole: 20_000 } as const;
-
-/**
- * Resolves when this manager's server is running and connected, but has been missing from the JetStream cluster for `forgottenMs.whole`.
- * That means that the other servers removed this server while it was down. A removed server is not notified, and cannot rejoin under the
- * same name for minutes.
- * Rejects when the scope ends.
- */
-export async function untilForgotten(
-  group: Pick<LogGroup, 'isMember'>,
-  clock: Clock,
-  scope: AbortSignal,
-): Promise<void> {
-  let since: number | undefined;
-  for (;;) {
-    const isMember = await group.isMember().catch(() => undefined);
-    scope.throwIfAborted();
-    since = isMember === false ? (since ?? clock.now()) : undefined;
-    if (since !== undefined && clock.now() - since >= forgottenMs.whole) return;
-    await pause(clock, isMember ? forgottenMs.checkAsMember : forgottenMs.check, scope);
-    scope.throwIfAborted();
-  }
-}
-
-/** How often the joiners' servers are tried, and after how long without a connection they count as lost, ms. */
-const joinersMs = { every: 250, lost: 1_500 } as const;
-
-/**
- * Watches the servers of joining managers. Resolves with true when no such server has accepted a TCP connection for `joinersMs.lost`. Even
- * a slow server accepts connections. Resolves with false when `isOver`, or when the scope ends.
- */
-export async function areJoinersLost(
-  { isListening }: Pick<LogGroup, 'isListening'>,
-  routes: () => readonly string[],
-  isOver: () => boolean,
-  clock: Clock,
-  scope: AbortSignal,
-): Promise<boolean> {
-  let reachedAt = clock.now();
-  while (!scope.aborted && !isOver()) {
-    const probedAt = clock.now();
-    const found = await Promise.all(routes().map((route) => isListening(route)));
-    if (found.includes(true)) reachedAt = probedAt;
-    else if (clock.now() - reachedAt >= joinersMs.lost) return !scope.aborted && !isOver();
-    await pause(clock, joinersMs.every, scope);
-  }
-  return false;
-}
-
 /** Pause between attempts to create the log of several managers, ms. */
 const createRetryMs = 100;
+/** The number of replicas with which a log's stream is created. */
+const initialReplicas = { standalone: 1, clustered: 2 } as const;
 
 /** The servers that keep the log of this manager's generation. All promises reject when the scope ends. */
 export interface LogServers extends Pick<ManagerLinks, 'ready' | 'create'> {
@@ -118,6 +39,11 @@ export interface GenerationHandoverOptions {
  *
  * The stored `membership` names this manager's generation, and whether it is `founding` or `joining`. `own.moveTo` stores a new membership.
  *
+ * The manager's state machine calls these steps:
+ * 1. `advance`, when the current generation is closed: it stores the next membership, with which the manager restarts.
+ * 2. `open`, after that restart: the founder creates the log, and a joiner fetches the state.
+ * 3. `begun` on the founder, once the log has a record, or `confirm` on a joiner, to become a voter.
+ *
  * A crash at any moment leaves enough on the disk to continue. A generation's journal is durable before the membership in it is stored.
  * The previous generation's files are removed only when the new generation has a log, or this manager has joined the new generation.
  */
@@ -140,9 +66,12 @@ export class GenerationHandover {
     const { founding, joining, form, generation } = own.membership;
     if (isFirst) await servers.create();
     if (founding !== undefined) {
-      // The new stream continues the record numbers of the previous one. The second argument is its number of replicas.
-      if (form !== 'several') await servers.create(founding.after + 1, 1);
-      else if (!(await this.#foundWithOthers(founding.after + 1, scope))) return false;
+      // The new stream continues the record numbers of the previous one.
+      const firstIndex = founding.after + 1;
+      if (form === 'several') {
+        const isFounded = await this.#foundWithOthers(firstIndex, scope);
+        if (!isFounded) return false;
+      } else await servers.create(firstIndex, initialReplicas.standalone);
       files.keepOnly(generation);
     } else if (form === 'several' && joining === true) await servers.ready(scope);
     if (joining === true) await others.fetchState(scope);
@@ -153,13 +82,13 @@ export class GenerationHandover {
    * Creates a clustered log. Returns false if the other managers did not come, or were lost meanwhile.
    * Failures are retried here, because a restart of the manager would reset the time limit, and the swarm accepts no writes meanwhile.
    */
-  async #foundWithOthers(first: number, scope: AbortSignal): Promise<boolean> {
+  async #foundWithOthers(firstIndex: number, scope: AbortSignal): Promise<boolean> {
     const { servers, clock, report } = this.#options;
     const limit = firstToEnd([scope, servers.foundingDeadline()]);
     while (!limit.aborted)
       try {
         await within(limit, servers.ready(limit));
-        await within(limit, servers.create(first, 2));
+        await within(limit, servers.create(firstIndex, initialReplicas.clustered));
         return true;
       } catch (error) {
         if (!limit.aborted) report('log_not_created', { error: String(error) });
@@ -173,8 +102,8 @@ export class GenerationHandover {
   /** Records that this generation has its first record. Writes that are acknowledged from then on may exist only in its log. */
   begun(): void {
     const { own } = this.#options;
-    const { founding, ...begun } = own.membership;
-    if (founding !== undefined) own.moveTo(begun);
+    const { founding, ...withoutFounding } = own.membership;
+    if (founding !== undefined) own.moveTo(withoutFounding);
   }
 
   /** Begins a standalone generation. Called when the log's servers are lost, and no other manager can have written to the current log. */
@@ -187,8 +116,8 @@ export class GenerationHandover {
   async #found(generation: number, form: LogForm['form'], checkpoint: Checkpoint): Promise<void> {
     const { own, files } = this.#options;
     await files.beginGeneration(generation, checkpoint);
-    const { joining: _, ...rest } = own.membership;
-    own.moveTo({ ...rest, generation, form, founding: { after: checkpoint.seq } });
+    const { joining: _, ...membership } = own.membership;
+    own.moveTo({ ...membership, generation, form, founding: { after: checkpoint.seq } });
   }
 
   /** Abandons an empty generation that no other manager has joined, and continues standalone in the next one. */
@@ -234,11 +163,94 @@ export class GenerationHandover {
         await manager.command('manager.seated', { nodeId });
         if (this.#isLeaving) return;
         report('manager_seated', { generation });
-        const { joining: _, ...placed } = own.membership;
-        own.moveTo(placed);
+        const { joining: _, ...asVoter } = own.membership;
+        own.moveTo(asVoter);
         return files.keepOnly(generation);
       } catch (error) {
         report('manager_not_seated', { error: String(error) });
       }
   }
+}
+
+// The functions below poll the log's servers until the log is copied, this server was removed, or the joiners are lost.
+
+/** Interval between checks of a copy that is in progress, ms. */
+const copyPolls = { firstMs: 50, maxMs: 300 } as const;
+
+/**
+ * Resolves when the log has an up-to-date copy on this manager's server. Rejects when the scope ends.
+ * @param onWaiting receives what is missing, and '' in the end
+ */
+export async function untilCopied(
+  group: Pick<LogGroup, 'survey'>,
+  nodeId: string,
+  clock: Clock,
+  scope: AbortSignal,
+  onWaiting: (why: string) => void = () => undefined,
+): Promise<void> {
+  for (const began = clock.now(); ;) {
+    const why = await group.survey().then(
+      (survey) => missingReplicaReason(survey, nodeId),
+      () => 'the state log servers are not responding',
+    );
+    scope.throwIfAborted();
+    onWaiting(why ?? '');
+    if (why === undefined) return;
+    await pause(clock, pollMs(copyPolls, clock.now() - began), scope);
+    scope.throwIfAborted();
+  }
+}
+
+/**
+ * Times for checking that this manager's nats-server is in the JetStream cluster, ms: the interval while that is in doubt (`check`), the
+ * interval while the server is a member (`checkAsMember`), and how long the server must have been missing (`missing`). A JetStream leader
+ * that has lost the other servers may wrongly report this server as missing, but such a leader steps down within half of `missing`.
+ */
+const forgottenMs = { check: 5_000, checkAsMember: 15_000, missing: 20_000 } as const;
+
+/**
+ * Resolves when this manager's server is running and connected, but has been missing from the JetStream cluster for `forgottenMs.missing`.
+ * That means that the other servers removed this server while it was down. A removed server is not notified, and cannot rejoin under the
+ * same name for minutes.
+ * Rejects when the scope ends.
+ */
+export async function untilForgotten(
+  group: Pick<LogGroup, 'isMember'>,
+  clock: Clock,
+  scope: AbortSignal,
+): Promise<void> {
+  let missingSince: number | undefined;
+  for (;;) {
+    const isMember = await group.isMember().catch(() => undefined);
+    scope.throwIfAborted();
+    missingSince = isMember === false ? (missingSince ?? clock.now()) : undefined;
+    if (missingSince !== undefined && clock.now() - missingSince >= forgottenMs.missing) return;
+    await pause(clock, isMember ? forgottenMs.checkAsMember : forgottenMs.check, scope);
+    scope.throwIfAborted();
+  }
+}
+
+/** How often the joiners' servers are tried, and after how long without a connection they count as lost, ms. */
+const joinersMs = { every: 250, lost: 1_500 } as const;
+
+/**
+ * Watches the servers of joining managers. Resolves with true when no such server has accepted a TCP connection for `joinersMs.lost`. Even
+ * a slow server accepts connections. Resolves with false when `isOver`, or when the scope ends.
+ */
+export async function areJoinersLost(
+  { isListening }: Pick<LogGroup, 'isListening'>,
+  routes: () => readonly string[],
+  isOver: () => boolean,
+  clock: Clock,
+  scope: AbortSignal,
+): Promise<boolean> {
+  let reachedAt = clock.now();
+  while (!scope.aborted && !isOver()) {
+    const probedAt = clock.now();
+    const found = await Promise.all(routes().map((route) => isListening(route)));
+    if (found.includes(true)) reachedAt = probedAt;
+    else if (clock.now() - reachedAt >= joinersMs.lost) return !scope.aborted && !isOver();
+    await pause(clock, joinersMs.every, scope);
+  }
+  return false;
 }

@@ -55,6 +55,8 @@ interface ReceivedOffer {
  * - `generation` is the generation to join, and `current` is the generation that the responding manager is in.
  * - `peers` lists the managers of the log, with their addresses and their "pins", the digests of their keys.
  * - `index` is the record of the state from which the offer was made.
+ *
+ * A joining manager calls `seek` to find and register in the log, and `fetchState` to get its first state. A member runs `watch`.
  */
 export class LogFollower {
   readonly #own: Follower;
@@ -77,18 +79,21 @@ export class LogFollower {
     const { files, clock } = own.ports;
     while (!scope.aborted) {
       const { membership } = own;
-      if (membership.generation > 0 && membership.joining === undefined) return;
-      const found = bestInformedFirst(await this.#offers(scope));
+      const hasJoined = membership.generation > 0 && membership.joining === undefined;
+      if (hasJoined) return;
+      const offers = bestInformedFirst(await this.#requestOffers(scope));
       if (scope.aborted) return;
       // The membership has changed during the requests, so the offers must be judged again.
       if (own.membership !== membership) continue;
-      const [best] = found;
+      const [best] = offers;
       if (best !== undefined) {
         if (best.offer.generation !== membership.generation) return this.#acceptOffer(best.offer);
         files.writePeers(best.offer.peers);
-        for (const other of found)
-          if (other.offer.generation === membership.generation)
-            if (await this.#enroll(other, scope)) break;
+        // One manager that registers this one is enough.
+        for (const received of offers) {
+          if (received.offer.generation !== membership.generation) continue;
+          if (await this.#enroll(received, scope)) break;
+        }
       }
       await pause(clock, pauseMs.seeking, scope);
     }
@@ -119,7 +124,7 @@ export class LogFollower {
 
   /** Resolves when another manager is in this generation, or in a later one. Rejects when the scope ends. */
   async begun(generation: number, scope: AbortSignal): Promise<void> {
-    while (!(await this.#offers(scope)).some(({ offer }) => offer.current >= generation)) {
+    while (!(await this.#requestOffers(scope)).some(({ offer }) => offer.current >= generation)) {
       await pause(this.#own.ports.clock, pauseMs.seeking, scope);
       scope.throwIfAborted();
     }
@@ -137,17 +142,19 @@ export class LogFollower {
    */
   async watch(manager: Pick<Manager, 'view' | 'leaderId'>, scope: AbortSignal): Promise<void> {
     // `knownIndex` is the newest record up to which the peers are known. Offers from an older state prove nothing.
-    for (let knownIndex = 0; !scope.aborted;) {
+    let knownIndex = 0;
+    while (!scope.aborted) {
       if (this.#suspectsProblem(manager))
-        for (const found of await this.#offers(scope)) {
+        for (const found of await this.#requestOffers(scope)) {
           const { offer } = found;
           const { nodeId, generation } = this.#own.membership;
-          // `offer.current` is the generation that the other manager is in.
-          if (offer.current < generation || scope.aborted) continue;
-          if (offer.current > generation) return this.#leave(offer);
+          const senderGeneration = offer.current;
+          if (senderGeneration < generation || scope.aborted) continue;
+          if (senderGeneration > generation) return this.#joinLaterGeneration(offer);
           knownIndex = Math.max(knownIndex, manager.view().index);
-          const isPlaced = offer.peers.some((peer) => peer.nodeId === nodeId);
-          if (!isPlaced && offer.index >= knownIndex) {
+          const isUpToDate = offer.index >= knownIndex;
+          const listsThisManager = offer.peers.some((peer) => peer.nodeId === nodeId);
+          if (isUpToDate && !listsThisManager) {
             // This manager was removed and promoted again before it received either change.
             this.#report('seat_lost', { generation }, 'warn');
             return this.#acceptOffer(offer);
@@ -164,14 +171,14 @@ export class LogFollower {
     const { files } = own.ports;
     const view = manager.view();
     const node = view.node(own.membership.nodeId);
+    const hasNoLeader = manager.leaderId() === '';
+    if (hasNoLeader) return true;
     // Only a removed manager that was promoted again matters here. A manager that stays a worker learns of that from its certificate.
-    const lacksPlace = node?.role === 'manager' && node.manager === undefined;
-    return (
-      manager.leaderId() === '' ||
-      lacksPlace ||
-      node?.pins?.includes(files.pin()) === false ||
-      placedManagers(view).some((other) => other.manager.reachability === 'unreachable')
-    );
+    const lacksMembership = node?.role === 'manager' && node.manager === undefined;
+    if (lacksMembership) return true;
+    const lacksPin = node?.pins?.includes(files.pin()) === false;
+    if (lacksPin) return true;
+    return placedManagers(view).some((peer) => peer.manager.reachability === 'unreachable');
   }
 
   /**
@@ -191,14 +198,14 @@ export class LogFollower {
   /** For a manager that was not admitted: joins a later generation of the log. Returns false if no other manager is in a later one. */
   async leave(scope: AbortSignal): Promise<boolean> {
     const { generation } = this.#own.membership;
-    const found = await this.#offers(scope);
+    const found = await this.#requestOffers(scope);
     const later = found.find(({ offer }) => offer.current > generation);
     if (later === undefined || scope.aborted) return false;
-    this.#leave(later.offer);
+    this.#joinLaterGeneration(later.offer);
     return true;
   }
 
-  #leave(offer: LogOffer): void {
+  #joinLaterGeneration(offer: LogOffer): void {
     const { generation } = this.#own.membership;
     this.#report('generation_left', { generation, now: offer.current });
     this.#acceptOffer(offer);
@@ -211,8 +218,8 @@ export class LogFollower {
     own.applyLock(offer.lock);
     files.takeBusIssuer(offer.busIssuerSeed);
     files.writePeers(offer.peers);
-    const { founding: _, ...rest } = own.membership;
-    own.moveTo({ ...rest, generation: offer.generation, form: 'several', joining: true });
+    const { founding: _, ...membership } = own.membership;
+    own.moveTo({ ...membership, generation: offer.generation, form: 'several', joining: true });
   }
 
   /** Registers this manager's addresses and key through another manager, unless its offer has them. Returns whether they are registered. */
@@ -221,11 +228,11 @@ export class LogFollower {
     const { files, client } = own.ports;
     const { announcement } = own;
     const ownEntry = offer.peers.find(({ nodeId }) => nodeId === own.membership.nodeId);
-    const isKnown =
+    const hasCurrentAddresses =
       ownEntry?.addr === announcement.addr &&
       ownEntry.bus === announcement.bus &&
       ownEntry.route === announcement.route;
-    if (isKnown && ownEntry.pins.includes(files.pin())) return true;
+    if (hasCurrentAddresses && ownEntry.pins.includes(files.pin())) return true;
     return client.enroll(addr, announcement, scope).then(
       () => {
         this.#report('manager_enrolled', { through: addr });
@@ -238,8 +245,8 @@ export class LogFollower {
     );
   }
 
-  /** Returns the offers of all managers that respond, in no particular order. A refusal triggers a certificate renewal (`#verify`). */
-  async #offers(scope: AbortSignal): Promise<readonly ReceivedOffer[]> {
+  /** Returns the offers of all managers that respond, in no particular order. A refusal triggers a certificate renewal. */
+  async #requestOffers(scope: AbortSignal): Promise<readonly ReceivedOffer[]> {
     const { files, client } = this.#own.ports;
     const found: ReceivedOffer[] = [];
     await Promise.all(
@@ -248,7 +255,8 @@ export class LogFollower {
           found.push({ addr, offer: await client.offer(addr, scope) });
         } catch (error) {
           this.#report('seat_not_told', { by: addr, error: String(error) });
-          if (error instanceof Fault && error.code === 'PermissionDenied') this.#verify(addr);
+          if (error instanceof Fault && error.code === 'PermissionDenied')
+            this.#verifyRefusal(addr);
         }
       }),
     );
@@ -256,7 +264,7 @@ export class LogFollower {
   }
 
   /** Checks another manager's refusal by requesting a new certificate, at a limited rate. Only the certificate shows this node's role. */
-  #verify(refusedBy: string): void {
+  #verifyRefusal(refusedBy: string): void {
     const now = this.#own.ports.clock.now();
     if (now < this.#nextVerifyAt) return;
     this.#nextVerifyAt = now + pauseMs.refused;

@@ -26,6 +26,13 @@ const aloneToDo =
 /**
  * One run of this node's manager in one generation of the state log, with its connections to its own nats-server. A generation is one
  * JetStream stream. Its "founder" creates it, and its `form` is 'several' if it is clustered.
+ *
+ * The manager's state machine calls the methods in this order:
+ * 1. `open` connects and loads the state. It sets the fields `#links`, `#handover` and `#manager`.
+ * 2. `start` starts the manager.
+ * 3. `join` makes it a voter, if it is joining. `serve` then runs its background jobs.
+ * 4. `handOver` or `retreat` moves to another generation, if this one ends.
+ * 5. `close` stops everything, and may follow any step. The next run gets a new instance.
  */
 export class LogRun {
   readonly #own: OwnManager;
@@ -67,8 +74,9 @@ export class LogRun {
     if (joining === true) this.#follower.seek(scope).catch(this.#crash);
     const handover = this.#handoverOf(links);
     this.#handover = handover;
+    const isOpen = await handover.open(isFounding, scope);
     // If this manager has abandoned the generation, it restarts in another one, which aborts this scope.
-    if (!(await handover.open(isFounding, scope))) await aborted(scope);
+    if (!isOpen) await aborted(scope);
     scope.throwIfAborted();
     this.#manager = await this.#openManager(links, scope);
     requireLevel(this.#manager.view().cluster(), ports.featureLevel);
@@ -165,7 +173,8 @@ export class LogRun {
   start(): void {
     const own = this.#own;
     const { ports, identity } = own;
-    const [manager, links] = [this.#mustManager(), this.#links];
+    const manager = this.#mustManager();
+    const links = this.#links;
     const scope = this.#end.signal;
     if (links === undefined) return;
     // Stop this manager if the swarm's feature level rises above what this version supports.
@@ -240,15 +249,16 @@ export class LogRun {
   /** Makes this manager continue alone if the joining managers are lost, because a group of two accepts no record without both. */
   async #watchJoiners({ group }: ManagerLinks, scope: AbortSignal): Promise<void> {
     const { identity, ports } = this.#own;
-    const isOther = ({ nodeId }: { readonly nodeId: string }): boolean =>
-      nodeId !== identity.nodeId;
-    const routes = (): readonly string[] =>
-      ports.files.peers().flatMap((peer) => (isOther(peer) ? [peer.route] : []));
-    const hasOtherVoters = (): boolean =>
-      [...(this.#manager?.view().managers() ?? [])].some(
-        (node) => isVoter(node) && isOther({ nodeId: node.id }),
-      );
-    if (!(await areJoinersLost(group, routes, hasOtherVoters, ports.clock, scope))) return;
+    const otherRoutes = (): readonly string[] =>
+      ports.files
+        .peers()
+        .filter((peer) => peer.nodeId !== identity.nodeId)
+        .map((peer) => peer.route);
+    const hasOtherVoters = (): boolean => {
+      const managers = [...(this.#manager?.view().managers() ?? [])];
+      return managers.some((node) => isVoter(node) && node.id !== identity.nodeId);
+    };
+    if (!(await areJoinersLost(group, otherRoutes, hasOtherVoters, ports.clock, scope))) return;
     this.#report('joiners_lost', { generation: identity.generation });
     this.#joinersLost.abort();
     if (this.#isStarted) this.#manager?.retreat();
@@ -257,7 +267,7 @@ export class LogRun {
   /** Waits until this manager's server was removed from the log's group during an absence, and then rejoins under another server name. */
   async #awaitForgotten({ group }: ManagerLinks, scope: AbortSignal): Promise<void> {
     const { ports, identity } = this.#own;
-    // it rejects with the scope only
+    // It rejects only when the scope is aborted.
     await untilForgotten(group, ports.clock, scope).catch(() => undefined);
     if (scope.aborted) return;
     this.#report('log_server_taken_out', { generation: identity.generation });

@@ -43,12 +43,12 @@ export function leaveWarning(view: View | undefined, nodeId = ''): string {
   if (view === undefined) return dockerTexts.lastManager;
   const voters = placedManagers(view).filter(isVoter);
   if (voters.length <= 1) return dockerTexts.lastManager + swarmLossNote(view);
-  const left = voters.filter((node) => node.id !== nodeId && countsForQuorum(node)).length;
-  const loses = left < majorityOf(voters.length);
-  const note = nodeLossNote(view, nodeId);
-  return `${dockerTexts.leavingManager}${
-    loses
-      ? `Removing this node leaves ${left} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. `
-      : 'Doing so may lose the consensus of your cluster. '
-  }${dockerTexts.leavingHint}${note && ` ${note}`}`;
+  const remaining = voters.filter((node) => node.id !== nodeId && countsForQuorum(node)).length;
+  const losesQuorum = remaining < majorityOf(voters.length);
+  const consequence = losesQuorum
+    ? `Removing this node leaves ${remaining} managers out of ${voters.length}. Without a Raft quorum your swarm will be inaccessible. `
+    : 'Doing so may lose the consensus of your cluster. ';
+  const warning = `${dockerTexts.leavingManager}${consequence}${dockerTexts.leavingHint}`;
+  const lossNote = nodeLossNote(view, nodeId);
+  return lossNote === '' ? warning : `${warning} ${lossNote}`;
 }

@@ -19,158 +19,17 @@ import { resyncMessage, divergenceMessage, type StartHold } from './starts.ts';
 
 // The start check detects a manager whose disk was rolled back, for example to a VM snapshot, before its nats-server can harm the log.
 // Each start of the server gets a number, and each manager remembers a "mark" of every other one: the latest start and record that it
-// has seen. A starting manager sends its own starts to the others, which compare them with their marks.
-// In messages, `kept` is the last record in a journal, and `older` is the reason why a disk counts as rolled back. A "hold" is a stored
-// verdict that keeps the server from starting.
-// The "journal" is a manager's own copy of the state, and the "store" is nats-server's copy of the log. A disk is `fresh` if it has no
-// earlier start or no store. A `contradiction` means that the journal has diverged from the log, which an operator must resolve.
-
-/** What a manager needs to respond to another one that is about to start its server. */
-export interface StartHandlerPorts {
-  /** This manager's mark of the sender. Undefined if there is none, or while this manager's own state is in doubt. */
-  readonly seen: DiskMark | undefined;
-  /** Durably stores a new mark of the sender. */
-  readonly note: (mark: DiskMark) => Promise<void>;
-  readonly own: OwnDisk;
-  /** How many managers this one knows of, including itself. */
-  readonly managers: number;
-  /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
-  readonly hasHadQuorum: () => boolean;
-  /** Called when this manager's own disk turns out to be rolled back. */
-  readonly onOlder: (why: string, managers: number) => void;
-  /** Compares the last record of the sender's journal with the log. */
-  readonly isOnLog: (kept: number, hash: string) => Promise<JournalCheck>;
-}
-
-/** Responds to another manager's start announcement. It checks both directions: the sender's disk may be rolled back, or this one. */
-export async function handleStart(
-  announcement: StartCheckRequest,
-  ports: StartHandlerPorts,
-): Promise<StartCheckResponse> {
-  const { seen, note, own, managers, hasHadQuorum, onOlder, isOnLog } = ports;
-  const ownRollbackReason = rollbackEvidence(own, announcement.seen);
-  // `ending` in the response tells the sender that this manager's own disk is the rolled-back one, and that it is stopping its server.
-  const ending = ownRollbackReason !== undefined && !hasHadQuorum();
-  if (ending) onOlder(ownRollbackReason, Math.max(managers, announcement.managers));
-  const baseResponse = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
-  // A `fresh` disk has no earlier start, so it cannot be rolled back.
-  const older = announcement.fresh ? undefined : rollbackEvidence(announcement, seen);
-  if (older !== undefined) return { ...baseResponse, older };
-  const last = announcement.starts.at(-1);
-  if (last !== undefined)
-    await note({ ...last, kept: announcement.kept ?? 0, generation: announcement.generation });
-  const check =
-    ending || announcement.fresh || announcement.kept === undefined
-      ? 'unknown'
-      : await isOnLog(announcement.kept, announcement.hash);
-  if (check === 'unknown') return baseResponse;
-  // `log` is true if the sender's journal agrees with the log, and otherwise describes the conflict.
-  return { ...baseResponse, log: check === 'agrees' ? true : check.contradiction };
-}
-
-/** What a starting manager needs to query the other managers. `T` identifies another manager. */
-export interface StartQueryPorts<T> {
-  readonly others: () => readonly T[];
-  readonly announcement: (other: T) => StartCheckRequest;
-  /** Sends the announcement to another manager. Rejects if it does not respond, and when `scope` ends. */
-  readonly send: (
-    other: T,
-    announcement: StartCheckRequest,
-    scope: AbortSignal,
-  ) => Promise<StartCheckResponse>;
-  /** Whether this disk has no earlier starts, and so does not know what the others have seen of the previous disk. */
-  readonly isFresh: boolean;
-  /** Whether this manager has no state of its own. The others are then queried repeatedly, until one responds or the time is up. */
-  readonly isEmpty: boolean;
-  /** Gives the start a new number that is greater than `above`. */
-  readonly renumber: (above: number) => Promise<void>;
-  readonly clock: Clock;
-}
-/** The result of the start check: the server may start (`go`), the journal has diverged, or the disk was rolled back. */
-export type StartVerdict =
-  /** `sure`: a manager that knows the log's end has confirmed that the journal is on it. */
-  | { readonly kind: 'go'; readonly sure: boolean }
-  | { readonly kind: 'contradiction'; readonly why: string }
-  /** This disk was rolled back. `managers` is the highest number of managers that any response has reported. */
-  | { readonly kind: 'older'; readonly why: string; readonly managers: number };
-
-/** Times, ms. `response`: the timeout of one round of requests. `whole`: the limit for all rounds. `again`: the pause between rounds. */
-const timesMs = { response: 2_000, whole: 15_000, again: 300 } as const;
-
-/**
- * Asks the other managers whether this disk may be used. Managers that do not respond are ignored, because the majority must continue.
- * After each round of requests:
- * - If a response reports a rollback or a contradiction, that verdict is returned.
- * - If this disk is fresh and the others have seen starts of an earlier disk, this start is renumbered (once), and the round is repeated.
- * - If another manager is still stopping its rolled-back server, or this manager has no state and nobody has responded, the round is
- * repeated until `timesMs.whole` has passed.
- * - Otherwise the verdict is `go`.
- */
-export async function queryOthers<T>(
-  ports: StartQueryPorts<T>,
-  scope: AbortSignal,
-): Promise<StartVerdict> {
-  const { others, clock, renumber, isFresh, isEmpty } = ports;
-  const deadline = clock.now() + timesMs.whole;
-  const stoppingManagers = new Set<T>();
-  let isNumbered = !isFresh;
-  const peers = others();
-  for (;;) {
-    const responses = await queryAll(ports, peers, scope);
-    scope.throwIfAborted();
-    for (const [other, response] of responses)
-      if (response.ending === true) stoppingManagers.add(other);
-      else stoppingManagers.delete(other);
-    const verdict = verdictOf([...responses.values()]);
-    if (verdict.kind !== 'go') return verdict;
-    // A fresh disk counts its starts anew. If the others have seen starts of an earlier disk, it continues above those and asks again.
-    const highestSeenStart = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
-    if (!isNumbered && responses.size > 0) {
-      isNumbered = true;
-      if (highestSeenStart > 0) {
-        await renumber(highestSeenStart);
-        continue;
-      }
-    }
-    // Ask again while a rolled-back manager is still stopping its server, or while this one has no state and nobody has responded.
-    const mustAskAgain = stoppingManagers.size > 0 || (isEmpty && responses.size === 0);
-    if (!mustAskAgain || clock.now() >= deadline) return verdict;
-    await pause(clock, timesMs.again, scope);
-  }
-}
-
-function verdictOf(responses: readonly StartCheckResponse[]): StartVerdict {
-  const older = responses.find((response) => response.older !== undefined)?.older;
-  const managers = Math.max(0, ...responses.map((response) => response.managers));
-  if (older !== undefined) return { kind: 'older', why: older, managers };
-  const contradiction = responses.find(({ log }) => typeof log === 'string')?.log;
-  if (typeof contradiction === 'string') return { kind: 'contradiction', why: contradiction };
-  return { kind: 'go', sure: responses.some(({ log }) => log === true) };
-}
-
-/** Queries all other managers once. Stops waiting when a manager confirms the journal against the log, which covers all that others saw. */
-async function queryAll<T>(
-  { announcement, send, clock }: StartQueryPorts<T>,
-  others: readonly T[],
-  scope: AbortSignal,
-): Promise<ReadonlyMap<T, StartCheckResponse>> {
-  const responses = new Map<T, StartCheckResponse>();
-  const end = new AbortController();
-  const timer = clock.setTimeout(() => end.abort(), timesMs.response);
-  const within = firstToEnd([scope, end.signal]);
-  await Promise.all(
-    others.map(async (other) => {
-      // managers that do not respond get another request in the next round
-      const response = await send(other, announcement(other), within).catch(() => undefined);
-      if (response === undefined) return;
-      responses.set(other, response);
-      if (response.log === true) end.abort();
-    }),
-  );
-  clock.clearTimeout(timer);
-  end.abort();
-  return responses;
-}
+// has seen. For example, a restored manager announces start 5 while another has seen its start 7, which proves the rollback.
+//
+// `StartCheck.passes` is the side of the starting manager, and uses `queryOthers`. There are three verdicts:
+// - `go`: the server may start.
+// - `older`: the disk was rolled back. Its state is archived, and the manager joins again.
+// - `contradiction`: the journal has diverged from the log, which an operator must resolve.
+// The last two are stored as a "hold", which keeps the server from starting.
+// `StartCheck.handle` is the side of the other managers, and uses `handleStart`.
+//
+// The "journal" is a manager's own copy of the state, and `kept` is its last record. The "store" is nats-server's copy of the log. A disk
+// is `fresh` if it has no earlier start or no store.
 
 /** Interval between checks of a manager that is not admitted, ms. */
 const recheckMs = 3_000;
@@ -281,14 +140,15 @@ export class StartCheck {
     const { starts, seen } = own;
     const { files } = own.ports;
     const managerCount = Math.max(managers, files.peers().length);
-    // after a crash in what follows, the next start continues from here
+    // The hold is stored first, so that the next start repeats the following steps after a crash.
     await starts.setHold({ kind: 'older', why, managers: managerCount });
-    const { founding: _, ...place } = own.membership;
-    const dir = files.archive(place.generation, managerCount > 2);
+    const { founding: _, ...membership } = own.membership;
+    const includesStore = managerCount > 2;
+    const dir = files.archive(membership.generation, includesStore);
     await seen.forget();
     await starts.markArchived({ why, dir });
     this.#report('rolled_back_disk_set_aside', { why, dir, todo: resyncMessage }, 'warn');
-    own.restart({ ...place, joining: true });
+    own.restart({ ...membership, joining: true });
     return false;
   }
 
@@ -342,15 +202,15 @@ export class StartCheck {
   }
 
   /** Restarts the manager after a rollback was detected, even if the hold cannot be stored. The next start runs the same check. */
-  #restartWithHold(hold: StartHold, by: string): void {
+  #restartWithHold(hold: StartHold, detectedBy: string): void {
     const own = this.#own;
     const report = this.#report;
-    report('disk_rolled_back', { why: hold.why, by }, 'warn');
-    const held = own.starts
+    report('disk_rolled_back', { why: hold.why, by: detectedBy }, 'warn');
+    const holdStored = own.starts
       .setHold(hold)
       .catch((error: unknown) => report('hold_not_kept', { error: String(error) }, 'warn'));
     background(
-      held.then(() => own.restart()),
+      holdStored.then(() => own.restart()),
       report,
       'not_restarted',
     );
@@ -363,4 +223,155 @@ export class StartCheck {
       ?.command('manager.started', body)
       .catch((error: unknown) => this.#report('notice_not_taken', { error: String(error) }));
   }
+}
+
+/** What a manager needs to respond to another one that is about to start its server. */
+export interface StartHandlerPorts {
+  /** This manager's mark of the sender. Undefined if there is none, or while this manager's own state is in doubt. */
+  readonly seen: DiskMark | undefined;
+  /** Durably stores a new mark of the sender. */
+  readonly note: (mark: DiskMark) => Promise<void>;
+  readonly own: OwnDisk;
+  /** How many managers this one knows of, including itself. */
+  readonly managers: number;
+  /** Reports whether this manager was part of a majority since it started. Others' marks of it may then belong to another history. */
+  readonly hasHadQuorum: () => boolean;
+  /** Called when this manager's own disk turns out to be rolled back. */
+  readonly onOlder: (why: string, managers: number) => void;
+  /** Compares the last record of the sender's journal with the log. */
+  readonly isOnLog: (kept: number, hash: string) => Promise<JournalCheck>;
+}
+
+/** Responds to another manager's start announcement. It checks both directions: the sender's disk may be rolled back, or this one. */
+export async function handleStart(
+  announcement: StartCheckRequest,
+  ports: StartHandlerPorts,
+): Promise<StartCheckResponse> {
+  const { seen, note, own, managers, hasHadQuorum, onOlder, isOnLog } = ports;
+  const ownRollbackReason = rollbackEvidence(own, announcement.seen);
+  // `ending` in the response tells the sender that this manager's own disk is the rolled-back one, and that it is stopping its server.
+  const ending = ownRollbackReason !== undefined && !hasHadQuorum();
+  if (ending) onOlder(ownRollbackReason, Math.max(managers, announcement.managers));
+  const baseResponse = { seen: seen?.number ?? 0, managers, ...(ending && { ending }) };
+  // A `fresh` disk has no earlier start, so it cannot be rolled back.
+  const older = announcement.fresh ? undefined : rollbackEvidence(announcement, seen);
+  if (older !== undefined) return { ...baseResponse, older };
+  const latestStart = announcement.starts.at(-1);
+  if (latestStart !== undefined)
+    await note({
+      ...latestStart,
+      kept: announcement.kept ?? 0,
+      generation: announcement.generation,
+    });
+  // The sender's journal is compared with the log only if it has one, and if this manager's own disk is sound.
+  if (ending || announcement.fresh || announcement.kept === undefined) return baseResponse;
+  const check = await isOnLog(announcement.kept, announcement.hash);
+  if (check === 'unknown') return baseResponse;
+  // `log` is true if the sender's journal agrees with the log, and otherwise describes the conflict.
+  return { ...baseResponse, log: check === 'agrees' ? true : check.contradiction };
+}
+
+/** What a starting manager needs to query the other managers. `T` identifies another manager. */
+export interface StartQueryPorts<T> {
+  readonly others: () => readonly T[];
+  readonly announcement: (other: T) => StartCheckRequest;
+  /** Sends the announcement to another manager. Rejects if it does not respond, and when `scope` ends. */
+  readonly send: (
+    other: T,
+    announcement: StartCheckRequest,
+    scope: AbortSignal,
+  ) => Promise<StartCheckResponse>;
+  /** Whether this disk has no earlier starts, and so does not know what the others have seen of the previous disk. */
+  readonly isFresh: boolean;
+  /** Whether this manager has no state of its own. The others are then queried repeatedly, until one responds or the time is up. */
+  readonly isEmpty: boolean;
+  /** Gives the start a new number that is greater than `above`. */
+  readonly renumber: (above: number) => Promise<void>;
+  readonly clock: Clock;
+}
+/** The result of the start check: the server may start (`go`), the journal has diverged, or the disk was rolled back. */
+export type StartVerdict =
+  /** `sure`: a manager that knows the log's end has confirmed that the journal is on it. */
+  | { readonly kind: 'go'; readonly sure: boolean }
+  | { readonly kind: 'contradiction'; readonly why: string }
+  /** This disk was rolled back. `managers` is the highest number of managers that any response has reported. */
+  | { readonly kind: 'older'; readonly why: string; readonly managers: number };
+
+/** Times, ms. `response`: the timeout of one round of requests. `whole`: the limit for all rounds. `again`: the pause between rounds. */
+const timesMs = { response: 2_000, whole: 15_000, again: 300 } as const;
+
+/**
+ * Asks the other managers whether this disk may be used. Managers that do not respond are ignored, because the majority must continue.
+ * After each round of requests:
+ * - If a response reports a rollback or a contradiction, that verdict is returned.
+ * - If this disk is fresh and the others have seen starts of an earlier disk, this start is renumbered (once), and the round is repeated.
+ * - If another manager is still stopping its rolled-back server, or this manager has no state and nobody has responded, the round is
+ * repeated until `timesMs.whole` has passed.
+ * - Otherwise the verdict is `go`.
+ */
+export async function queryOthers<T>(
+  ports: StartQueryPorts<T>,
+  scope: AbortSignal,
+): Promise<StartVerdict> {
+  const { others, clock, renumber, isFresh, isEmpty } = ports;
+  const deadline = clock.now() + timesMs.whole;
+  const stoppingManagers = new Set<T>();
+  let mayNeedRenumbering = isFresh;
+  const peers = others();
+  for (;;) {
+    const responses = await queryAll(ports, peers, scope);
+    scope.throwIfAborted();
+    for (const [other, response] of responses)
+      if (response.ending === true) stoppingManagers.add(other);
+      else stoppingManagers.delete(other);
+    const verdict = verdictOf([...responses.values()]);
+    if (verdict.kind !== 'go') return verdict;
+    // A fresh disk counts its starts anew. If the others have seen starts of an earlier disk, it continues above those and asks again.
+    const highestSeenStart = Math.max(0, ...[...responses.values()].map(({ seen }) => seen));
+    if (mayNeedRenumbering && responses.size > 0) {
+      mayNeedRenumbering = false;
+      if (highestSeenStart > 0) {
+        await renumber(highestSeenStart);
+        continue;
+      }
+    }
+    const isPeerStopping = stoppingManagers.size > 0;
+    const needsFirstResponse = isEmpty && responses.size === 0;
+    const mustAskAgain = isPeerStopping || needsFirstResponse;
+    if (!mustAskAgain || clock.now() >= deadline) return verdict;
+    await pause(clock, timesMs.again, scope);
+  }
+}
+
+function verdictOf(responses: readonly StartCheckResponse[]): StartVerdict {
+  const older = responses.find((response) => response.older !== undefined)?.older;
+  const managers = Math.max(0, ...responses.map((response) => response.managers));
+  if (older !== undefined) return { kind: 'older', why: older, managers };
+  const contradiction = responses.find(({ log }) => typeof log === 'string')?.log;
+  if (typeof contradiction === 'string') return { kind: 'contradiction', why: contradiction };
+  return { kind: 'go', sure: responses.some(({ log }) => log === true) };
+}
+
+/** Queries all other managers once. Stops waiting when a manager confirms the journal against the log, which covers all that others saw. */
+async function queryAll<T>(
+  { announcement, send, clock }: StartQueryPorts<T>,
+  others: readonly T[],
+  scope: AbortSignal,
+): Promise<ReadonlyMap<T, StartCheckResponse>> {
+  const responses = new Map<T, StartCheckResponse>();
+  const end = new AbortController();
+  const timer = clock.setTimeout(() => end.abort(), timesMs.response);
+  const within = firstToEnd([scope, end.signal]);
+  await Promise.all(
+    others.map(async (other) => {
+      // managers that do not respond get another request in the next round
+      const response = await send(other, announcement(other), within).catch(() => undefined);
+      if (response === undefined) return;
+      responses.set(other, response);
+      if (response.log === true) end.abort();
+    }),
+  );
+  clock.clearTimeout(timer);
+  end.abort();
+  return responses;
 }
