@@ -17,6 +17,12 @@ import { isNeeded, type PlaneParts } from './presence.ts';
 import type { Table } from './tables/tables.ts';
 import { remoteOf } from './tables/row-settings.ts';
 
+/*
+ * Finds the nodes that this node's overlay packets do not reach. A "path" is the way to one other node: `plain` for unencrypted
+ * networks, or through the WireGuard `tunnel` for encrypted ones. Each of these two kinds has one UDP socket (an `Echo`), which sends
+ * probes and answers those of other nodes. `PathHistory` chooses the paths of each round, and decides when a peer counts as silent.
+ */
+
 export interface PathProbesOptions extends Pick<PlaneParts, 'self' | 'presences' | 'problems'> {
   readonly machine: Pick<PlaneParts['machine'], 'openEcho' | 'uplink'>;
   readonly encryption: Pick<Encryption, 'resetEndpoint'>;
@@ -27,16 +33,28 @@ const roundMs = shortenedInTests(10_000);
 /** The local address and the VXLAN port of a probe socket. There is one for unencrypted networks (`plain`), and one in the tunnel. */
 type Place = Pick<EchoOptions, 'local' | 'port'>;
 
+interface Places {
+  /** An address at which this node reaches itself, or '' if it sends no probes. */
+  readonly selfAddress: string;
+  readonly plain?: Place;
+  readonly tunnel?: Place;
+}
+
 /** Returns the paths to a network's other nodes. Nodes that are down or lack a needed WireGuard key are separate problems, and omitted. */
 function pathsIn(table: Table, self: string): readonly DataPath[] {
   const isEncrypted = table.network?.isEncrypted === true;
-  const isAble = (node?: NodeRow): boolean =>
-    node !== undefined && !node.isDown && (!isEncrypted || node.wireguardKey !== undefined);
-  if (!isAble(table.get('node', self))) return [];
-  return [...table.all('node')].flatMap((node) => {
-    const address = node.id !== self && isAble(node) && remoteOf(node, isEncrypted);
-    return address ? { nodeId: node.id, isEncrypted, address } : [];
-  });
+  const canTakePart = (node?: NodeRow): boolean => {
+    if (node === undefined || node.isDown) return false;
+    return !isEncrypted || node.wireguardKey !== undefined;
+  };
+  if (!canTakePart(table.get('node', self))) return [];
+  const paths: DataPath[] = [];
+  for (const node of table.all('node')) {
+    if (node.id === self || !canTakePart(node)) continue;
+    const address = remoteOf(node, isEncrypted);
+    if (address) paths.push({ nodeId: node.id, isEncrypted, address });
+  }
+  return paths;
 }
 
 /** Probes the nodes with which this one shares a network, and answers their probes. It sends at a fixed rate. */
@@ -71,21 +89,23 @@ export class PathProbes {
   async #round(tables: readonly Table[]): Promise<void> {
     const { self, encryption, problems } = this.#options;
     const paths = tables.flatMap((table) => pathsIn(table, self));
-    const { own: selfAddress, ...places } = this.#placesIn(paths.length > 0 ? tables : []);
+    const { selfAddress, ...places } = this.#placesIn(paths.length > 0 ? tables : []);
     this.#peers = new Set([selfAddress, ...paths.map(({ address }) => address)]);
     const plain = await this.#echoAt('plain', places.plain);
     const tunnel = await this.#echoAt('tunnel', places.tunnel);
     const probes = this.#history.next(paths).map(async (path) => {
-      const outcome = await (path.isEncrypted ? tunnel : plain)?.probe(path.address);
+      const echo = path.isEncrypted ? tunnel : plain;
+      const outcome = await echo?.probe(path.address);
       if (path.isEncrypted && outcome === 'silent') await encryption.resetEndpoint(path.address);
       // `blocked` means that this node's own firewall has refused to send. In the tunnel, that is reported as this node's problem.
       const isBlocked = path.isEncrypted && outcome === 'blocked';
-      return { path, isBlocked, isMissed: !isBlocked && (outcome ?? 'responded') !== 'responded' };
+      const isUnanswered = outcome !== undefined && outcome !== 'responded';
+      return { path, isBlocked, isMissed: isUnanswered && !isBlocked };
     });
     const results = await Promise.all(probes);
-    // silence proves nothing while this node does not even reach itself
-    const reachesItself =
-      results.some(({ isMissed }) => isMissed) && (await plain?.probe(selfAddress)) === 'responded';
+    // A miss says nothing about the peer if this node does not even reach itself.
+    const hasMisses = results.some(({ isMissed }) => isMissed);
+    const reachesItself = hasMisses && (await plain?.probe(selfAddress)) === 'responded';
     for (const { path, isMissed } of results) this.#history.note(path, reachesItself && isMissed);
     if (results.some(({ isBlocked }) => isBlocked))
       problems.fail('tunnel output', `It ${blockedOutput.what}. ${blockedOutput.remedy}`);
@@ -93,21 +113,23 @@ export class PathProbes {
   }
 
   /** Returns where this node's packets leave from, and an address at which it reaches itself. */
-  #placesIn(tables: readonly Table[]): { own: string; plain?: Place; tunnel?: Place } {
+  #placesIn(tables: readonly Table[]): Places {
     const { machine, self } = this.#options;
     const [first] = tables;
-    const addr = underlayAddress(first?.get('node', self)?.addr ?? '');
-    if (addr === undefined || first?.network === undefined) return { own: '' };
-    // behind NAT, the advertised address is not on this machine
-    const [any, loopback] = isIPv6(addr) ? ['::', '::1'] : ['0.0.0.0', '127.0.0.1'];
-    const [local, own] = machine.uplink(addr) === undefined ? [any, loopback] : [addr, addr];
-    const node = tables.find(({ network }) => network?.isEncrypted)?.get('node', self);
-    const inTunnel = node?.wireguardKey && remoteOf(node, true);
-    return {
-      own,
-      plain: { local, port: first.network.dataPort },
-      ...(inTunnel && { tunnel: { local: inTunnel, port: sealedPort } }),
-    };
+    const advertised = underlayAddress(first?.get('node', self)?.addr ?? '');
+    if (advertised === undefined || first?.network === undefined) return { selfAddress: '' };
+    // Behind NAT, no interface of this machine has the advertised address.
+    const isBehindNat = machine.uplink(advertised) === undefined;
+    const wildcard = isIPv6(advertised) ? '::' : '0.0.0.0';
+    const loopback = isIPv6(advertised) ? '::1' : '127.0.0.1';
+    const selfAddress = isBehindNat ? loopback : advertised;
+    const plain = { local: isBehindNat ? wildcard : advertised, port: first.network.dataPort };
+
+    const encryptedTable = tables.find(({ network }) => network?.isEncrypted);
+    const thisNode = encryptedTable?.get('node', self);
+    const tunnelAddress = thisNode?.wireguardKey && remoteOf(thisNode, true);
+    if (!tunnelAddress) return { selfAddress, plain };
+    return { selfAddress, plain, tunnel: { local: tunnelAddress, port: sealedPort } };
   }
 
   /** Opens, moves or closes a probe socket, so that it is at `place`. Never rejects: without a socket, no peer is reported as silent. */

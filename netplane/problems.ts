@@ -68,6 +68,7 @@ const failingMs = shortenedInTests(60_000);
  */
 export class Problems {
   readonly #report: Report;
+  /** The logged message of each open problem, by the affected part. */
   readonly #reported = new Map<string, string>();
   /** When each failure began, the oldest first. */
   readonly #failedAt = new Map<string, number>();
@@ -83,8 +84,10 @@ export class Problems {
 
   /** Returns the oldest failure, if it has lasted long enough to need an operator. */
   get lastingFailure(): { readonly of: string; readonly reason: string } | undefined {
-    const [of = '', at = Infinity] = [...this.#failedAt][0] ?? [];
-    if (performance.now() - at < failingMs) return undefined;
+    const [oldest] = this.#failedAt;
+    if (oldest === undefined) return undefined;
+    const [of, failedAt] = oldest;
+    if (performance.now() - failedAt < failingMs) return undefined;
     const reported = this.#reported.get(of) ?? '';
     const todo = todoFor(reported);
     // Truncate the reason, so that the remedy fits after it.

@@ -19,10 +19,16 @@ import type { Sleepers } from './connections/sleepers.ts';
 import type { Touched } from './tables/tables.ts';
 import { gatewayOf, settingsOf } from './tables/row-settings.ts';
 
-/**
- * What `Traffic` needs. A `Presence` is one subnet of a network on this machine. Its "peers" are the neighbor and forwarding entries of
- * its VXLAN device. "Elements" are the contents of natswarm's nftables sets and maps. `sleepers` notices clients of services at scale zero.
+/*
+ * Directs packets to their tasks, by turning the network tables into two kinds of kernel settings:
+ * - "Peers" are the neighbor and forwarding entries of a VXLAN device. They say which node has which container.
+ * - "Elements" are the contents of natswarm's nftables sets and maps, such as the tasks behind a virtual IP.
+ *
+ * This takes two steps. `updateSettings` records the wanted settings in memory when a table changes. `direct` then writes the differences
+ * to the kernel, and has the connections to ended tasks deleted. A `Presence` is one subnet of a network on this machine.
  */
+
+/** What `Traffic` needs. `sleepers` notices clients of services that are scaled to zero. */
 export interface TrafficOptions extends Omit<PlaneParts, 'machine'> {
   readonly machine: Pick<
     Machine,
@@ -67,16 +73,16 @@ export class Traffic {
   /** Recomputes the wanted peers and elements for these changed or removed rows. The kernel gets them with the next `direct`. */
   updateSettings({ id, table, subnet, peers }: Presence, keys: Iterable<string>): void {
     const { self, sleepers } = this.#options;
-    const ofPeers = new Map<string, Entries>();
-    const ofElements = new Map<string, Entries>();
+    const peersByRow = new Map<string, Entries>();
+    const elementsByRow = new Map<string, Entries>();
     for (const key of keys) {
       const settings = settingsOf(table, key, self, subnet);
-      ofPeers.set(key, settings.peers);
-      ofElements.set(`${id}/${key}`, settings.elements);
+      peersByRow.set(key, settings.peers);
+      elementsByRow.set(`${id}/${key}`, settings.elements);
       if (settings.elements.some(([, value]) => isHeldVerdict(value))) sleepers.watch();
     }
-    peers.set(ofPeers);
-    this.#rules.elements.set(ofElements);
+    peers.set(peersByRow);
+    this.#rules.elements.set(elementsByRow);
   }
 
   /** Drops the nftables elements of a subnet that was removed from this machine. The next update deletes them from the kernel. */
@@ -84,7 +90,7 @@ export class Traffic {
     const { id, table } = presence;
     this.#forgetFailure(presence);
     const keys = table.whole().put.map(rowKey);
-    const owners = [...keys.map((key) => `${id}/${key}`), publishedIn(id)];
+    const owners = [...keys.map((key) => `${id}/${key}`), enginePortsOwner(id)];
     this.#rules.elements.set(new Map(owners.map((owner) => [owner, []])));
   }
 
@@ -96,10 +102,10 @@ export class Traffic {
 
   /** Ends connections to these tasks after the next change of the rules. */
   cut({ dead, leaving }: Pick<Touched, 'dead' | 'leaving'>, overlay?: OverlayConfig): void {
-    const withIpv6 = (address: string): readonly string[] => [
-      address,
-      ...(overlay === undefined ? [] : [ipv6Of(overlay, address) ?? []].flat()),
-    ];
+    const withIpv6 = (address: string): readonly string[] => {
+      const ipv6 = overlay && ipv6Of(overlay, address);
+      return ipv6 === undefined ? [address] : [address, ipv6];
+    };
     this.#cuts.note({ dead: [...dead].flatMap(withIpv6), leaving: [...leaving].flatMap(withIpv6) });
   }
 
@@ -162,17 +168,23 @@ export class Traffic {
       return [];
     }
     await this.#updatePeers();
-    this.#rules.elements.set(new Map([...presences.values()].map(publishedBy)));
+    this.#rules.elements.set(new Map([...presences.values()].map(enginePortElements)));
     const bridges = [...presences.keys()].map((id) => names.bridge(id));
-    this.#rules.elements.set(new Map([['bridges', bridges.flatMap(bridgeElements)]]));
-    this.#rules.elements.set(new Map([['local bridges', localBridges().map(localBridge)]]));
+    this.#setElements('bridges', bridges.flatMap(bridgeElements));
+    this.#setElements('local bridges', localBridges().map(localBridgeElement));
     const shape = await this.#shape();
     // Nothing may be awaited between this line and the update. Otherwise a newer table could add a port that `closed` lacks.
-    this.#rules.elements.set(new Map([['closed', hostPorts.closed().flatMap(closedPort)]]));
+    this.#setElements('closed', hostPorts.closed().flatMap(closedPortElements));
     const wasLoaded = this.#rules.isLoaded;
     const udpPorts = await this.#rules.update(shape);
-    if (!wasLoaded && shape.hasHeldDns && !shape.hasZones) await this.#cutStrayQueries();
+    const mayHaveStrayQueries = !wasLoaded && shape.hasHeldDns && !shape.hasZones;
+    if (mayHaveStrayQueries) await this.#cutStrayQueries();
     return udpPorts;
+  }
+
+  /** Replaces the wanted elements of one group. `owner` is the group's name in the ledger, and is not sent to the kernel. */
+  #setElements(owner: string, elements: Entries): void {
+    this.#rules.elements.set(new Map([[owner, elements]]));
   }
 
   /** Deletes the DNS flows that began without the redirect. Conntrack zones make this unnecessary (dns-rules.ts). Never rejects. */
@@ -195,17 +207,19 @@ export class Traffic {
   /** Updates the peers of all subnets in one batch. A batch stops at its first error, so after an error each subnet is sent separately. */
   async #updatePeers(): Promise<void> {
     const { presences, machine, problems } = this.#options;
-    const ready = [...presences.values()].filter(({ device }) => device !== undefined);
-    const read = () => (ready.every(({ isKnown }) => isKnown) ? undefined : machine.peers());
+    const withDevice = [...presences.values()].filter(({ device }) => device !== undefined);
+    const readPeersIfUnknown = (): ReturnType<Machine['peers']> | undefined =>
+      withDevice.every(({ isKnown }) => isKnown) ? undefined : machine.peers();
     if (this.#withWrongPeers.size === 0) {
-      const present = await read();
-      const [all] = await Promise.allSettled([this.#sendPeers(ready, present)]);
-      if (all.status === 'fulfilled') return;
+      const peersBeforeBatch = await readPeersIfUnknown();
+      const [batch] = await Promise.allSettled([this.#sendPeers(withDevice, peersBeforeBatch)]);
+      if (batch.status === 'fulfilled') return;
     }
-    const found = await read();
-    for (const presence of new Set([...ready, ...this.#withWrongPeers]))
+    // This batch or an earlier update has failed. A subnet that has lost its device since then only has its failure cleared.
+    const actualPeers = await readPeersIfUnknown();
+    for (const presence of new Set([...withDevice, ...this.#withWrongPeers]))
       try {
-        if (ready.includes(presence)) await this.#sendPeers([presence], found);
+        if (withDevice.includes(presence)) await this.#sendPeers([presence], actualPeers);
         this.#forgetFailure(presence);
       } catch (error) {
         this.#withWrongPeers.add(presence);
@@ -213,6 +227,7 @@ export class Traffic {
       }
   }
 
+  /** Writes these subnets' pending peer changes. `found` has the kernel's actual peers by device, if they had to be read. */
   async #sendPeers(
     presences: readonly Presence[],
     found: Awaited<ReturnType<Machine['peers']>> | undefined,
@@ -253,10 +268,7 @@ export class Traffic {
       rulesFrames,
       hasHeldDns,
       hasZones: hasHeldDns && (this.#hasZones ??= await this.#canUseZones()),
-      hasIpv6: [...presences.values()].some(
-        ({ device, table: { network }, hasIpv6 }) =>
-          device !== undefined && (network?.overlay.ipv6 || (hasIpv6 && network?.isIngress)),
-      ),
+      hasIpv6: [...presences.values()].some(needsIpv6Rules),
       ...(mesh !== undefined && { mesh }),
       ...(underlay !== undefined && { underlay }),
     };
@@ -277,17 +289,18 @@ export class Traffic {
   #mesh(subnets: readonly Presence[]): Mesh | undefined {
     const { self, names } = this.#options;
     const table = subnets[0]?.table;
-    const own = table?.get('node', self)?.mesh;
-    if (own?.address === undefined || table?.network === undefined) return undefined;
-    let largest = own.index;
-    for (const { mesh } of table.all('node')) largest = Math.max(largest, mesh?.index ?? 0);
+    const place = table?.get('node', self)?.mesh;
+    if (place?.address === undefined || table?.network === undefined) return undefined;
+    let largestIndex = place.index;
+    for (const { mesh } of table.all('node'))
+      largestIndex = Math.max(largestIndex, mesh?.index ?? 0);
     const { overlay } = table.network;
     return {
       bridges: subnets.map(({ id }) => names.bridge(id)),
       subnets: subnets.map((one) => subnetsOf(overlay)[one.subnet]?.subnet ?? ''),
-      address: own.address,
-      ipv6: ipv6Of(overlay, own.address),
-      sourcePorts: sourcePorts(own.index, largest),
+      address: place.address,
+      ipv6: ipv6Of(overlay, place.address),
+      sourcePorts: sourcePorts(place.index, largestIndex),
     };
   }
 
@@ -311,20 +324,30 @@ export class Traffic {
   }
 }
 
-const publishedIn = (networkId: string): string => `${networkId}/published`;
-const publishedBy = ({ id, published }: Presence): readonly [string, Entries] => [
-  publishedIn(id),
+/** Reports whether a subnet is set up and has IPv6. On the ingress network, an IPv6 subnet that the engine has added also counts. */
+function needsIpv6Rules({ device, table: { network }, hasIpv6 }: Presence): boolean {
+  if (device === undefined || network === undefined) return false;
+  return Boolean(network.overlay.ipv6 || (hasIpv6 && network.isIngress));
+}
+
+const enginePortsOwner = (networkId: string): string => `${networkId}/published`;
+
+/** Returns the elements for the ports that the engine itself publishes on a subnet, with their owner in the ledger. */
+const enginePortElements = ({ id, published }: Presence): readonly [string, Entries] => [
+  enginePortsOwner(id),
   published.map((port) => [`ip published_by_engine ${port}`, ''] as const),
 ];
 
-const localBridge = (name: string): Entries[number] => [`ip local_bridges "${name}"`, ''];
+const localBridgeElement = (name: string): Entries[number] => [`ip local_bridges "${name}"`, ''];
 
-const closedPort = (key: string): Entries =>
+/** Returns the elements that leave a port, such as `tcp/80`, to a program of the host. */
+const closedPortElements = (key: string): Entries =>
   ['ip', 'ip6'].map((family) => [`${family} closed ${key.replace('/', ' . ')}`, '']);
 
 const clientAddressProblem =
   'published ports show tasks the address of a node instead of the client’s';
 
+/** Appends the commands that apply a device's peer changes: neighbor entries for `ip`, and forwarding entries for `bridge`. */
 function addLines(
   { ip, bridge }: { readonly ip: string[]; readonly bridge: string[] },
   device: string,

@@ -29,7 +29,8 @@ export async function probePeers(
   peerIds: readonly string[],
 ): Promise<TunnelReport> {
   const deadline = performance.now() + limits.tunnelProbeMs;
-  const addressOf = async (id: string): Promise<string | undefined> => {
+  // Resolves with undefined once the deadline has passed, which also ends the repetitions of `probe`.
+  const awaitTunnelAddress = async (id: string): Promise<string | undefined> => {
     for (; performance.now() < deadline; await sleep(rowPauseMs)) {
       const mesh = tables.nodes()?.get('node', id)?.mesh;
       if (mesh !== undefined) return tunnelAddress(mesh.index);
@@ -37,20 +38,22 @@ export async function probePeers(
     return undefined;
   };
   const probe = async (id: string): Promise<ProbeOutcome> => {
-    const address = await addressOf(id);
+    const address = await awaitTunnelAddress(id);
     if (address === undefined) return 'silent';
     const outcome = await machine.probeTunnel(address);
     return outcome === 'silent' ? probe(id) : outcome;
   };
-  if ((await addressOf(self)) === undefined)
+  if ((await awaitTunnelAddress(self)) === undefined)
     return { error: 'it has not received the list of nodes', unreachable: [] };
   // `hold` makes the following check open the tunnel to all nodes for a while, even if the swarm is not encrypted yet.
   encryption.hold();
   await devices.check();
   if (encryption.error !== undefined) return { error: encryption.error, unreachable: [] };
-  const results = await Promise.all(
-    peerIds.map((id) => sleep(id < self ? staggerMs : 0, id).then(probe)),
-  );
+  const probeStaggered = (id: string): Promise<ProbeOutcome> => {
+    const delayMs = id < self ? staggerMs : 0;
+    return sleep(delayMs).then(() => probe(id));
+  };
+  const results = await Promise.all(peerIds.map(probeStaggered));
   return {
     unreachable: peerIds.filter((_, i) => results[i] !== 'responded'),
     ...(results.includes('blocked') && { isOutputBlocked: true }),
@@ -60,16 +63,18 @@ export async function probePeers(
 /** Resolves with the mode that the machine's devices are in. Each network's table arrives on its own, so they may disagree. */
 export async function observeMode(parts: TunnelParts): Promise<TrafficMode> {
   const { self, tables, presences, encryption, devices, traffic } = parts;
-  // read first, because the steps below may miss a table that arrives meanwhile
-  const wanted = [...tables.all()]
+  // Each table says whether traffic should be encrypted. They are read first, because the steps below may miss a table that arrives
+  // meanwhile.
+  const encryptionFlags = [...tables.all()]
     .filter(({ isForgotten }) => !isForgotten)
     .map((table) => table.get('node', self)?.encryptsTraffic === true);
   await devices.repair();
-  const isDirected = await traffic.direct(presences.values());
+  const areRulesApplied = await traffic.direct(presences.values());
   const hasOldDevice = [...presences.values()].some(
     (presence) => isNeeded(presence.table, self) && isSwitching(presence),
   );
-  if (!isDirected || hasOldDevice || devices.hasWrongMtus) return 'switching';
-  if (!wanted.includes(true)) return 'unencrypted';
-  return wanted.includes(false) || encryption.error !== undefined ? 'switching' : 'encrypted';
+  if (!areRulesApplied || hasOldDevice || devices.hasWrongMtus) return 'switching';
+  if (!encryptionFlags.includes(true)) return 'unencrypted';
+  const doTablesDisagree = encryptionFlags.includes(false);
+  return doTablesDisagree || encryption.error !== undefined ? 'switching' : 'encrypted';
 }

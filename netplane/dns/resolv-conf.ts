@@ -8,7 +8,15 @@ import {
 } from '../../domain/orchestration/network/container-dns.ts';
 import type { ClusterNames } from '../../domain/orchestration/network/names.ts';
 import { isNameserver, usableDns } from '../../domain/spec/dns.ts';
-import type { NameSource } from './ports.ts';
+import type { NameSource, Upstreams } from './ports.ts';
+
+/*
+ * Writes a container's `resolv.conf`, and reads it back to decide where the container's queries for external names go.
+ * Three kinds of name server are involved:
+ * - The daemon, at the network's gateway. It answers for the cluster's names, and forwards all other queries.
+ * - The container's "own servers", from its `--dns` option. The file lists them in a comment, for the daemon to forward to.
+ * - The engine's resolver (127.0.0.11). It runs inside the container's network, so it reaches servers that the daemon cannot.
+ */
 
 /** Prefix of the service's own name servers. Resolvers in containers ignore the line as a comment. */
 const ownServersPrefix = '# others: ';
@@ -30,17 +38,18 @@ function settingsIn(text: string): Settings {
       .trim()
       .split(/\s+/),
   );
-  const after = (...names: readonly string[]): readonly (readonly string[])[] =>
-    lines.flatMap(([name = '', ...rest]) =>
-      names.includes(name) && rest.length > 0 ? [name === 'domain' ? rest.slice(0, 1) : rest] : [],
-    );
-  return {
-    nameservers: after('nameserver').flatMap(([address = '']) =>
-      isNameserver(address) ? address : [],
-    ),
-    search: after('search', 'domain').at(-1) ?? [],
-    options: after('options').flat(),
-  };
+  const nameservers: string[] = [];
+  const options: string[] = [];
+  let search: readonly string[] = [];
+  for (const [keyword, ...values] of lines) {
+    const [firstValue] = values;
+    if (firstValue === undefined) continue;
+    if (keyword === 'nameserver' && isNameserver(firstValue)) nameservers.push(firstValue);
+    else if (keyword === 'search') search = values;
+    else if (keyword === 'domain') search = [firstValue];
+    else if (keyword === 'options') for (const option of values) options.push(option);
+  }
+  return { nameservers, search, options };
 }
 
 export const nameserversIn = (text: string): readonly string[] => settingsIn(text).nameservers;
@@ -93,40 +102,61 @@ export const nameSource = (
 ): NameSource => ({
   resolve: (client, name) => names.resolve(client, name),
   reverse: (client, address) => names.reverse(client, address),
-  // Returns where to forward a container's queries for external names. `leftToEngine` in the result says for which names the container
-  // should rely on the engine's resolver instead: `all-names`, or only the `unknown-names` that the forwarded query did not find.
   upstreams: (client) => {
     const taskId = names.taskAt(client) ?? '';
-    // The text of the container's `resolv.conf` in `dir`. It is '' for a standalone container whose file is in `standaloneDir`.
-    const inRunDir = textOf(join(dir, taskId));
-    const ofTask = inRunDir || textOf(join(standaloneDir, taskId));
-    const machine = settingsIn(textOf(ofMachine));
-    const task = settingsIn(ofTask);
-    const { options } = ofTask === '' ? machine : task;
-    const timeoutMs = timeoutIn(options);
-    if (!names.mayResolveExternal(client)) return { servers: [], timeoutMs };
-    const ownServers = ownServersIn(ofTask);
-    const machineServers = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
-    const { reachable, sources } = routesTo(names, client, ownServers);
-    const servers = ownServers.length > 0 ? reachable : machineServers;
-    // The engine's resolver (127.0.0.11) looks up all external names of such a standalone container, if it knows all of its servers.
-    // It takes three servers and the gateway is one of them, so only the daemon can query a third server of the container.
-    const isLeftToEngine =
-      inRunDir === '' && ownServers.length > 0 && ownServers.length < engineServersMax;
-    // The engine's resolver runs inside the container's network, so it can try unknown names on servers that this machine cannot reach.
-    const mayEngineKnowMore =
-      task.nameservers.includes(engineResolver) &&
-      (reachable.length < ownServers.length || ownServers.some(isOwnLoopback));
-    const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
-    return {
-      servers: [...servers.slice(first), ...servers.slice(0, first)],
-      timeoutMs,
-      ...(sources.size > 0 && { sources }),
-      ...(mayEngineKnowMore && { leftToEngine: 'unknown-names' }),
-      ...(isLeftToEngine && { leftToEngine: 'all-names' }),
+    const regularFile = textOf(join(dir, taskId));
+    const containerFile = regularFile || textOf(join(standaloneDir, taskId));
+    const files = {
+      container: containerFile,
+      machine: textOf(ofMachine),
+      isStandalone: regularFile === '',
     };
+    return upstreamsOf(names, client, files, random);
   },
 });
+
+/** The texts of the two `resolv.conf` files that apply to a query. A missing file is ''. */
+interface ResolvTexts {
+  readonly container: string;
+  readonly machine: string;
+  /** Whether the container's file was looked up in the folder for standalone containers. */
+  readonly isStandalone: boolean;
+}
+
+/** Returns where to forward a container's queries for external names, and which of them to leave to the engine's resolver. */
+function upstreamsOf(
+  names: ClusterNames,
+  client: string,
+  files: ResolvTexts,
+  random: () => number,
+): Upstreams {
+  const machine = settingsIn(files.machine);
+  const container = settingsIn(files.container);
+  const { options } = files.container === '' ? machine : container;
+  const timeoutMs = timeoutIn(options);
+  if (!names.mayResolveExternal(client)) return { servers: [], timeoutMs };
+
+  const ownServers = ownServersIn(files.container);
+  const hasOwnServers = ownServers.length > 0;
+  const machineServers = machine.nameservers.length > 0 ? machine.nameservers : localhostServers;
+  const { reachable, sources } = routesTo(names, client, ownServers);
+  const servers = hasOwnServers ? reachable : machineServers;
+  const first = options.includes('rotate') ? Math.floor(random() * servers.length) : 0;
+  const upstreams = {
+    servers: [...servers.slice(first), ...servers.slice(0, first)],
+    timeoutMs,
+    ...(sources.size > 0 && { sources }),
+  };
+
+  // The engine's resolver takes three servers, and the gateway is one of them. So only the daemon can query a container's third server.
+  const engineKnowsAllServers = ownServers.length < engineServersMax;
+  if (files.isStandalone && hasOwnServers && engineKnowsAllServers)
+    return { ...upstreams, leftToEngine: 'all-names' };
+  const mayEngineKnowMore =
+    container.nameservers.includes(engineResolver) &&
+    (reachable.length < ownServers.length || ownServers.some(isOwnLoopback));
+  return mayEngineKnowMore ? { ...upstreams, leftToEngine: 'unknown-names' } : upstreams;
+}
 
 /**
  * Returns the servers that this machine can reach. On the client's overlay networks, the machine reaches only local containers.

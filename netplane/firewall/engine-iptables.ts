@@ -19,7 +19,8 @@ import { ifNoRules, type RunProgram } from '../run.ts';
 export class EngineIptables {
   readonly #run: RunProgram;
   readonly #program: 'iptables' | 'ip6tables';
-  #known: IptablesRules | undefined;
+  /** The last rules that were seen complete, with everything that the engine installs at its start. */
+  #lastComplete: IptablesRules | undefined;
   #isBroken = false;
 
   constructor(run: RunProgram, program: 'iptables' | 'ip6tables') {
@@ -39,14 +40,14 @@ export class EngineIptables {
 
   /** Discards the last known rules, so that they are not restored. */
   forget(): void {
-    this.#known = undefined;
+    this.#lastComplete = undefined;
     this.#isBroken = false;
   }
 
   /** Restores missing rules, and moves natswarm's after the user's. Resolves with the resulting rules. */
   async repair(found: IptablesRules): Promise<IptablesRules> {
     const rules = await this.#reorder(await this.#restore(found));
-    if (hasStartupRules(rules)) this.#known = rules;
+    if (hasStartupRules(rules)) this.#lastComplete = rules;
     return rules;
   }
 
@@ -68,12 +69,17 @@ export class EngineIptables {
     await this.#load(['*filter', ...commands, 'COMMIT\n'].join('\n'));
   }
 
+  /** Restores the last complete rules if some are missing. Resolves with the resulting rules. */
   async #restore(found: IptablesRules): Promise<IptablesRules> {
-    // a starting engine removes some rules for a moment, so a partial loss must be seen twice
-    const isLost = this.#isBroken || isFlushed(found);
-    this.#isBroken = this.#known !== undefined && !hasStartupRules(found);
-    if (this.#known === undefined || hasStartupRules(found) || !isLost) return found;
-    await this.#load(restoreScript(this.#known, found));
+    const wasAlreadyBroken = this.#isBroken;
+    if (this.#lastComplete === undefined || hasStartupRules(found)) {
+      this.#isBroken = false;
+      return found;
+    }
+    this.#isBroken = true;
+    // A starting engine removes some rules for a moment. So a partial loss is repaired only when it is seen twice, and a flush at once.
+    if (!wasAlreadyBroken && !isFlushed(found)) return found;
+    await this.#load(restoreScript(this.#lastComplete, found));
     const restored = await this.read();
     this.#isBroken = !hasStartupRules(restored);
     return restored;

@@ -1,40 +1,91 @@
-import { changesFrom, Ledger } from '../tables/ledger.ts';
+import { changesFrom, type EntryChanges, Ledger } from '../tables/ledger.ts';
 import type { Machine } from '../ports.ts';
 import { changeText, loadText, removalText, type Shape } from './ruleset.ts';
 
-/**
- * Limits how many unused chains pile up. An incremental update adds chains, but only a full load deletes them. A full load is due when the
- * number of chains exceeds twice the number after the last full load, plus this constant.
- */
-const unusedChainsMax = 64;
-/** Name prefixes of the elements for UDP ports: those that lead to tasks, and those that are left to a program of the host. */
-const udpPortPrefix = 'ip udp_services ';
-const closedUdpPortPrefix = 'ip closed udp . ';
-
-/**
- * natswarm's nftables on this machine. While their state is known, only changes are applied; otherwise they are replaced (a "full load").
- * They have two parts:
+/*
+ * Loads natswarm's nftables tables into the kernel. Their content has three parts:
  * - The fixed rules. Their text depends only on a `Shape`: facts about this machine, such as its device names and kernel features.
- * - The elements of the sets and maps in which the rules look up addresses and ports. An element may jump to a service's chain.
+ * - The elements of the sets and maps in which the fixed rules look up addresses and ports. They change with services, tasks and nodes.
+ * - The service chains to which some elements lead. For example, the element for TCP port 80 leads to `tcp_3`, which picks one of 3 tasks.
+ *
+ * There are two kinds of update:
+ * - An incremental update sends only the changed elements, and the service chains that they newly need. It deletes no chain.
+ * - A full load replaces the tables. It is needed if the kernel's state is unknown, if the fixed rules have changed, or if too many
+ *   service chains have piled up.
  */
+
+/** What the kernel has after a successful update. */
+interface LoadedRules {
+  /** The text of the fixed rules. */
+  readonly text: string;
+  /** The service chains, including those that are no longer used. */
+  readonly chains: Set<string>;
+  /** With more service chains than this, the next update is a full load. */
+  readonly chainsMax: number;
+}
+
+/** After a full load, the number of service chains may double, and then grow by this many more. */
+const unusedChainsMax = 64;
+
+/** Tracks which rules the kernel has, and updates them with as little work as possible. */
 export class Rules {
-  /**
-   * The desired elements of the sets and maps, each named `FAMILY SET KEY`. Callers write them into this `Ledger`, which tracks changes.
-   * `take` returns the changes (`was`, `now`) since the last update, and `takeAll` returns all elements. Both clear the tracked changes.
-   */
+  /** The desired elements, each named `FAMILY SET KEY`. Callers write them here, and the next `update` sends them to the kernel. */
   readonly elements = new Ledger();
   readonly #machine: Pick<Machine, 'nft' | 'tables'>;
-  /** What the kernel has: the fixed rules' text, and the chains created for elements, with their limit. Undefined if that is unknown. */
-  #loaded:
-    | { readonly text: string; readonly chains: Set<string>; readonly chainsMax: number }
-    | undefined;
+  /** Undefined before the first update, during an update, after a failed one, and after `invalidate` or `remove`. */
+  #loaded: LoadedRules | undefined;
+  /** Whether the kernel is known to have none of natswarm's tables, so that there is nothing to delete. */
   #isEmpty: boolean;
-  #wereLost = false;
+  /** Set by a full load that looked for the old tables and found none. `takeLoss` resets it. */
+  #wereTablesLost = false;
 
   /** Creates the tracker. `isEmpty` means that the machine has no rules of natswarm yet. */
   constructor(machine: Pick<Machine, 'nft' | 'tables'>, isEmpty: boolean) {
     this.#machine = machine;
     this.#isEmpty = isEmpty;
+  }
+
+  /**
+   * Brings the kernel's rules up to date. If nft fails, it rejects, and the next call is a full load.
+   *
+   * An incremental update resolves with the UDP ports that it has newly published. The caller must delete their conntrack entries, or
+   * clients that were already sending to such a port would not reach its tasks. A full load always resolves with an empty list.
+   */
+  update(shape: Shape): Promise<readonly string[]> {
+    const previous = this.#loaded;
+    const wasEmpty = this.#isEmpty;
+    const text = loadText(shape);
+    // The kernel's state counts as unknown until nft has succeeded.
+    this.invalidate();
+    const canUpdateIncrementally =
+      previous?.text === text && previous.chains.size <= previous.chainsMax;
+    return canUpdateIncrementally
+      ? this.#updateIncrementally(shape, previous)
+      : this.#loadFully(shape, text, wasEmpty);
+  }
+
+  async #updateIncrementally(shape: Shape, previous: LoadedRules): Promise<readonly string[]> {
+    const changes = this.elements.take();
+    // `changeText` adds the names of the service chains that it creates to `previous.chains`.
+    if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));
+    this.#loaded = previous;
+    return newlyPublishedUdpPorts(changes);
+  }
+
+  /** Deletes the old tables and creates the new ones in one transaction, so that no packet meets incomplete rules. */
+  async #loadFully(shape: Shape, text: string, wasEmpty: boolean): Promise<readonly string[]> {
+    const allElements = changesFrom(new Map(), this.elements.takeAll());
+    let removal = '';
+    if (!wasEmpty) {
+      const oldFamilies = await this.#machine.tables();
+      if (oldFamilies.length === 0) this.#wereTablesLost = true;
+      removal = removalText(oldFamilies);
+    }
+    // `changeText` fills this set with the names of the service chains that it creates.
+    const chains = new Set<string>();
+    await this.#machine.nft(`${removal}${text}\n${changeText(shape, allElements, chains)}`);
+    this.#loaded = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
+    return [];
   }
 
   /** Reports whether the rules are loaded, as far as is known. */
@@ -44,57 +95,28 @@ export class Rules {
 
   /** Reports whether another program has deleted or flushed one of the loaded tables. */
   async isDamaged(): Promise<boolean> {
-    const loaded = this.#loaded?.text.match(/(?<=^table )\w+/gm);
-    // `tables` lists the families, such as `ip`, that have natswarm's table. With `true`, it leaves out a table that was flushed.
-    const found = loaded && (await this.#machine.tables(true));
-    return loaded?.some((family) => !found?.includes(family)) ?? false;
+    // natswarm has one table in each address family that it uses, such as `ip` or `bridge`.
+    const loadedFamilies = this.#loaded?.text.match(/(?<=^table )\w+/gm);
+    if (!loadedFamilies) return false;
+    const withRules = true;
+    const intactFamilies = await this.#machine.tables(withRules);
+    return loadedFamilies.some((family) => !intactFamilies.includes(family));
   }
 
-  /** Returns whether an update has found all tables gone since the last call. Other rules of the machine may then be gone too. */
+  /**
+   * Returns whether a full load has found all of natswarm's tables missing, and resets that flag. Another program has then probably
+   * flushed the whole firewall, so the caller should check the machine's other rules too.
+   */
   takeLoss(): boolean {
-    const wereLost = this.#wereLost;
-    this.#wereLost = false;
-    return wereLost;
+    const wereTablesLost = this.#wereTablesLost;
+    this.#wereTablesLost = false;
+    return wereTablesLost;
   }
 
   /** Notes that other programs may have changed the rules, so that the next update replaces them all. */
   invalidate(): void {
     this.#loaded = undefined;
     this.#isEmpty = false;
-  }
-
-  /**
-   * Applies the pending changes. If nft fails, it rejects, and the next call replaces everything. Resolves with the UDP ports that lead
-   * to tasks for the first time, because conntrack still delivers the packets of their existing clients to this machine itself.
-   * Only an incremental update reports such ports. A full load always resolves with an empty list.
-   */
-  async update(shape: Shape): Promise<readonly string[]> {
-    const [previous, wasEmpty] = [this.#loaded, this.#isEmpty];
-    const text = loadText(shape);
-    this.invalidate();
-    // If the rules themselves are unchanged and not too many unused chains have piled up, only the changed elements are applied.
-    if (previous?.text === text && previous.chains.size <= previous.chainsMax) {
-      const changes = this.elements.take();
-      // `changeText` also creates the chains that new elements jump to, and adds their names to `previous.chains`.
-      if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));
-      this.#loaded = previous;
-      return [...changes].flatMap(([name, { was, now }]) => {
-        if (was === undefined && name.startsWith(udpPortPrefix))
-          return name.slice(udpPortPrefix.length);
-        const isOpened = now === undefined && name.startsWith(closedUdpPortPrefix);
-        return isOpened ? name.slice(closedUdpPortPrefix.length) : [];
-      });
-    }
-    // The full load. `changeText` below fills `chains`, so the set's size is known only afterwards.
-    const chains = new Set<string>();
-    const all = changesFrom(new Map(), this.elements.takeAll());
-    // in one transaction, so that every packet passes all rules
-    const found = wasEmpty ? undefined : await this.#machine.tables();
-    this.#wereLost ||= found?.length === 0;
-    const removal = found === undefined ? '' : removalText(found);
-    await this.#machine.nft(`${removal}${text}\n${changeText(shape, all, chains)}`);
-    this.#loaded = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
-    return [];
   }
 
   /** Deletes natswarm's tables, unless the machine is known to have none. */
@@ -104,4 +126,22 @@ export class Rules {
     await this.#machine.nft(removalText(await this.#machine.tables()));
     this.#isEmpty = true;
   }
+}
+
+/** The start of the name of an element that leads a published UDP port to its service. The port follows. */
+const udpPortPrefix = 'ip udp_services ';
+/** The start of the name of an element that leaves a UDP port to a program of the host. The port follows. */
+const closedUdpPortPrefix = 'ip closed udp . ';
+
+/** Returns the UDP ports that these changes lead to a service for the first time, or no longer leave to a program of the host. */
+function newlyPublishedUdpPorts(changes: EntryChanges): readonly string[] {
+  const ports: string[] = [];
+  for (const [name, change] of changes) {
+    const isAdded = change.was === undefined;
+    const isRemoved = change.now === undefined;
+    if (isAdded && name.startsWith(udpPortPrefix)) ports.push(name.slice(udpPortPrefix.length));
+    else if (isRemoved && name.startsWith(closedUdpPortPrefix))
+      ports.push(name.slice(closedUdpPortPrefix.length));
+  }
+  return ports;
 }

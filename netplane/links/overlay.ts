@@ -103,81 +103,110 @@ export function overlayOf(
  */
 export function planOverlay(wanted: LocalOverlay, found: ObservedNetworks): readonly OverlayStep[] {
   const { links, networks, firewall, routing } = found;
-  const network = networks?.find(({ id }) => id === wanted.id);
-  const bridge = links.get(wanted.bridge);
+  const engineNetwork = networks?.find(({ id }) => id === wanted.id);
   // If the engine's networks were not listed, an existing bridge is assumed to be correct.
-  const exists = bridge !== undefined && (networks === undefined || isSame(network, wanted));
-  if (!exists && networks === undefined) return [];
+  const isEngineNetworkCorrect = networks === undefined || canStay(engineNetwork, wanted);
+  // From here on, an undefined bridge means that the engine must create the network.
+  const bridge = isEngineNetworkCorrect ? links.get(wanted.bridge) : undefined;
+  if (bridge === undefined && networks === undefined) return [];
+
   const steps: OverlayStep[] = [];
-  if (!exists) {
-    if (network !== undefined) steps.push({ do: 'remove', network });
+  if (bridge === undefined) {
+    if (engineNetwork !== undefined) steps.push({ do: 'remove', network: engineNetwork });
     steps.push({ do: 'create', network: wanted });
   }
-  // This step comes before the bridge gets its MAC address, so the right MAC shows that it has been done.
-  if (wanted.isIngress && !(exists && bridge.mac === wanted.mac))
-    steps.push({ do: 'loopback', bridge: wanted.bridge });
-  if (!(exists && bridge.isLoose)) steps.push({ do: 'loosen', bridge: wanted.bridge });
-  // A gateway address that the engine has added is about to be removed with its route (see `routeLines`). Open connections then
-  // depend on natswarm's marks.
-  if (exists && engineAddresses(wanted, bridge).length > 0)
-    steps.push({ do: 'adopt', subnet: wanted.subnet });
-  const existingDevices = exists
-    ? [wanted.bridge, wanted.vxlan].flatMap((name) => links.get(name) ?? [])
-    : [];
-  const lines = [
-    ...existingDevices.flatMap((device) => linkLines(device, wanted.mtu)),
-    ...bridgeLines(wanted, exists ? bridge : undefined),
-    ...routeLines(wanted, exists ? bridge : undefined, routing),
-    ...vxlanLines(wanted, links.get(wanted.vxlan), exists),
-    ...(exists ? ipv6Lines(wanted, bridge) : []),
-  ];
+  steps.push(...kernelOptionSteps(wanted, bridge));
+  const lines = deviceLines(wanted, bridge, links.get(wanted.vxlan), routing);
   if (lines.length > 0) steps.push({ do: 'ip', lines });
-  const ports = exists ? portLines(wanted, links) : [];
+  const ports = bridge === undefined ? [] : portLines(wanted, links);
   if (ports.length > 0) steps.push({ do: 'ports', lines: ports });
-  // The engine's firewall must admit DNS queries (`names`), clients of published ports, and packets from the network's other subnets.
-  const openings: readonly Opening[] = [
-    `names ${wanted.bridge}`,
-    ...(wanted.isIngress ? [`ports ${wanted.bridge}` as const] : []),
-    ...(wanted.isRouted ? [`subnets ${wanted.bridge}` as const] : []),
-  ];
-  const inIpv6: readonly Opening[] = [
-    ...(wanted.isIngress ? [`ipv6-ports ${wanted.bridge}` as const] : []),
-    ...(wanted.isRouted ? [`ipv6-subnets ${wanted.bridge}` as const] : []),
-  ];
-  for (const opening of openings)
-    if (firewall?.open?.has(opening) === false) steps.push({ do: 'open', opening });
-  for (const opening of wanted.ipv6 === undefined ? [] : inIpv6)
-    if (firewall?.openInIpv6?.has(opening) === false) steps.push({ do: 'open', opening });
+  for (const opening of missingOpenings(wanted, firewall)) steps.push({ do: 'open', opening });
   return steps;
 }
 
 /** Reports whether the engine's network can stay. The MTU is not compared, because it is changed in place (mtu.ts). */
-const isSame = (network: StandInNetwork | undefined, wanted: LocalOverlay): boolean =>
-  network !== undefined &&
-  network.subnet === wanted.subnet &&
-  network.gateway === wanted.gateway &&
+function canStay(network: StandInNetwork | undefined, wanted: LocalOverlay): boolean {
+  if (network === undefined) return false;
+  const hasWantedIpv4 = network.subnet === wanted.subnet && network.gateway === wanted.gateway;
   // An unwanted IPv6 subnet is tolerated, because an engine may be configured to give one to every network.
-  (wanted.ipv6 === undefined ||
-    (network.ipv6?.subnet === wanted.ipv6.subnet &&
-      network.ipv6.gateway === wanted.ipv6.gateway)) &&
-  network.bridge === wanted.bridge &&
-  network.isInternal === wanted.isInternal;
+  const hasWantedIpv6 =
+    wanted.ipv6 === undefined ||
+    (network.ipv6?.subnet === wanted.ipv6.subnet && network.ipv6.gateway === wanted.ipv6.gateway);
+  return (
+    hasWantedIpv4 &&
+    hasWantedIpv6 &&
+    network.bridge === wanted.bridge &&
+    network.isInternal === wanted.isInternal
+  );
+}
+
+/** Returns the steps that precede the `ip` commands. `bridge` is undefined if it is about to be created. */
+function kernelOptionSteps(
+  wanted: LocalOverlay,
+  bridge: NetworkDevice | undefined,
+): readonly OverlayStep[] {
+  const steps: OverlayStep[] = [];
+  // This step comes before the bridge gets its MAC address, so the right MAC shows that it has been done.
+  if (wanted.isIngress && bridge?.mac !== wanted.mac)
+    steps.push({ do: 'loopback', bridge: wanted.bridge });
+  if (!bridge?.isLoose) steps.push({ do: 'loosen', bridge: wanted.bridge });
+  // A gateway address that the engine has added is about to be removed with its route (see `routeLines`). Open connections then
+  // depend on natswarm's marks.
+  if (engineAddresses(wanted, bridge).length > 0)
+    steps.push({ do: 'adopt', subnet: wanted.subnet });
+  return steps;
+}
+
+/** Returns the `ip` commands for the bridge and the VXLAN device. `bridge` is undefined if it is about to be created. */
+function deviceLines(
+  wanted: LocalOverlay,
+  bridge: NetworkDevice | undefined,
+  vxlan: NetworkDevice | undefined,
+  routing: Routing | undefined,
+): readonly string[] {
+  const bridgeStays = bridge !== undefined;
+  const existingDevices = bridgeStays ? [bridge, vxlan].filter((one) => one !== undefined) : [];
+  return [
+    ...existingDevices.flatMap((device) => linkLines(device, wanted.mtu)),
+    ...bridgeLines(wanted, bridge),
+    ...routeLines(wanted, bridge, routing),
+    ...vxlanLines(wanted, vxlan, bridgeStays),
+    ...(bridgeStays ? ipv6Lines(wanted, bridge) : []),
+  ];
+}
+
+/**
+ * Returns the accept rules that the engine's firewall lacks. It must admit DNS queries (`names`), clients of published ports (`ports`),
+ * and packets from the network's other subnets (`subnets`). Nothing counts as missing in a firewall that was not read.
+ */
+function missingOpenings(wanted: LocalOverlay, firewall: Firewall | undefined): readonly Opening[] {
+  const { bridge, isIngress, isRouted } = wanted;
+  const hasIpv6 = wanted.ipv6 !== undefined;
+  const inIpv4: Opening[] = [`names ${bridge}`];
+  if (isIngress) inIpv4.push(`ports ${bridge}`);
+  if (isRouted) inIpv4.push(`subnets ${bridge}`);
+  const inIpv6: Opening[] = [];
+  if (hasIpv6 && isIngress) inIpv6.push(`ipv6-ports ${bridge}`);
+  if (hasIpv6 && isRouted) inIpv6.push(`ipv6-subnets ${bridge}`);
+  return [
+    ...inIpv4.filter((opening) => firewall?.open?.has(opening) === false),
+    ...inIpv6.filter((opening) => firewall?.openInIpv6?.has(opening) === false),
+  ];
+}
 
 /** Returns the `ip` commands that set the bridge's MAC address, and make its frames pass the firewall rules for IP packets. */
 function bridgeLines(
   { bridge, mac, ipv6, isIngress }: LocalOverlay,
   found: NetworkDevice | undefined,
 ): readonly string[] {
-  return [
-    ...(found?.mac === mac ? [] : [`link set dev ${bridge} address ${mac}`]),
-    ...(found?.isFiltered === true
-      ? []
-      : [`link set dev ${bridge} type bridge nf_call_iptables 1`]),
-    // an engine may give the ingress network IPv6 on its own
-    ...((ipv6 === undefined && !isIngress) || found?.isFilteredInIpv6 === true
-      ? []
-      : [`link set dev ${bridge} type bridge nf_call_ip6tables 1`]),
-  ];
+  const lines: string[] = [];
+  if (found?.mac !== mac) lines.push(`link set dev ${bridge} address ${mac}`);
+  if (!found?.isFiltered) lines.push(`link set dev ${bridge} type bridge nf_call_iptables 1`);
+  // An engine may give the ingress network IPv6 on its own.
+  const mayHaveIpv6 = ipv6 !== undefined || isIngress;
+  if (mayHaveIpv6 && !found?.isFilteredInIpv6)
+    lines.push(`link set dev ${bridge} type bridge nf_call_ip6tables 1`);
+  return lines;
 }
 
 const linkLines = ({ name, isDown, mtu }: NetworkDevice, wantedMtu: number): readonly string[] => [
@@ -227,12 +256,12 @@ function ipv6Lines({ ipv6, bridge }: LocalOverlay, found: NetworkDevice): readon
 /**
  * Returns the commands that create or update the VXLAN device. With the option `proxy`, the device answers ARP requests for known
  * addresses itself, and forwards no ARP request to other nodes.
- * @param exists whether the bridge exists and can stay; otherwise the VXLAN device is created again
+ * @param bridgeStays whether the bridge exists and can stay; otherwise the VXLAN device is created again
  */
 function vxlanLines(
   wanted: LocalOverlay,
   found: NetworkDevice | undefined,
-  exists: boolean,
+  bridgeStays: boolean,
 ): readonly string[] {
   const { vxlan: device, bridge, vni, port, local, mtu } = wanted;
   const from = local === undefined ? '' : ` local ${local}`;
@@ -240,10 +269,11 @@ function vxlanLines(
   // a device cannot change between IPv4 and IPv6
   const isOfFamily = currentLocal === undefined || isIPv6(currentLocal) === isIPv6(local ?? '');
   const isCorrect = found?.vxlan?.vni === vni && found.vxlan.port === port && isOfFamily;
-  if (isCorrect && exists && found.bridge === bridge)
-    return from === '' || local === '::' || currentLocal === local
-      ? []
-      : [`link set dev ${device} type vxlan id ${vni}${from}`];
+  if (isCorrect && bridgeStays && found.bridge === bridge) {
+    const routesChooseSource = local === undefined || local === '::';
+    if (routesChooseSource || currentLocal === local) return [];
+    return [`link set dev ${device} type vxlan id ${vni}${from}`];
+  }
   return [
     ...(found === undefined ? [] : [`link del dev ${device}`]),
     `link add ${device} mtu ${mtu} type vxlan id ${vni} dstport ${port}${from} nolearning proxy`,

@@ -25,7 +25,7 @@ export interface RoutingRule {
 /** After the machine's local table, and before rules of VPNs with explicit priorities. */
 const frontMax = 1_000;
 /** After the table `default`, which is the last one of every machine. */
-const last = 40_000;
+const lastPriority = 40_000;
 const mark = `fwmark ${routingMarks.toContainer}/${routingMarks.toContainer}`;
 
 /**
@@ -34,22 +34,23 @@ const mark = `fwmark ${routingMarks.toContainer}/${routingMarks.toContainer}`;
  */
 export function ruleLines(found: readonly RoutingRule[], isNeeded: boolean): readonly string[] {
   const table = String(routingTable);
-  const own = found.filter((rule) => rule.table === table).map(({ priority }) => priority);
-  const others = found.flatMap((rule) =>
-    rule.table === table || rule.priority === 0 ? [] : [rule.priority],
-  );
+  const installed = found.filter((rule) => rule.table === table).map(({ priority }) => priority);
+  // The rule with priority 0 is the kernel's rule for the local table, which stays first.
+  const foreignRules = found.filter((rule) => rule.table !== table && rule.priority !== 0);
+  const beforeForeignRules = Math.min(frontMax, ...foreignRules.map((rule) => rule.priority - 1));
+  const frontPriority = Math.max(1, beforeForeignRules);
+
   // There are two rules: one for marked packets, ahead of all other programs' rules, and a last one for packets without another route.
-  const front = Math.max(1, Math.min(frontMax, ...others.map((priority) => priority - 1)));
-  const wanted = new Map(isNeeded ? [[front, `${mark} `] as const, [last, ''] as const] : []);
-  // `protocol kernel`: systemd-networkd removes other programs' rules
-  return [
-    ...[...wanted]
-      .filter(([priority]) => !own.includes(priority))
-      .map(
-        ([priority, what]) => `rule add ${what}priority ${priority} table ${table} protocol kernel`,
-      ),
-    ...own
-      .filter((priority) => !wanted.has(priority))
-      .map((priority) => `rule del priority ${priority} table ${table}`),
-  ];
+  const selectorByPriority = new Map<number, string>();
+  if (isNeeded) selectorByPriority.set(frontPriority, `${mark} `).set(lastPriority, '');
+
+  const lines: string[] = [];
+  // systemd-networkd removes other programs' rules unless they have `protocol kernel`.
+  for (const [priority, selector] of selectorByPriority)
+    if (!installed.includes(priority))
+      lines.push(`rule add ${selector}priority ${priority} table ${table} protocol kernel`);
+  for (const priority of installed)
+    if (!selectorByPriority.has(priority))
+      lines.push(`rule del priority ${priority} table ${table}`);
+  return lines;
 }

@@ -16,10 +16,18 @@ import type { Table } from './tables.ts';
 import { underlayAddress } from '../links/underlay.ts';
 import { tunnelAddress } from '../links/wireguard.ts';
 
-/**
- * The kernel settings that follow from one row of a network's table. A row describes the network itself, or one of its nodes, services or
- * tasks. `Entries` are pairs of a name and a value. firewall/ruleset.ts has the rules that use the nftables sets and maps.
+/*
+ * Translates the rows of a network's table into this node's kernel settings. `settingsOf` is the entry point, with one case per row kind:
+ * - The network's row yields the elements that describe its subnet and gateway.
+ * - Another node's row admits its VXLAN packets. On the ingress network, it also leads responses back to that node.
+ * - A service's row balances its virtual IP, or on the ingress network its published ports, over the serving tasks.
+ * - A task's row says on which node its address is.
+ *
+ * Settings are `Entries`: pairs of a name and a value. For example, `['ip vip_backends 10.0.1.2 . 0', '10.0.1.5']` makes the task at
+ * 10.0.1.5 the first backend of the virtual IP 10.0.1.2. firewall/ruleset.ts has the rules that use these nftables sets and maps.
  */
+
+/** The kernel settings that follow from one row. */
 export interface RowSettings {
   /** On the network's VXLAN device: `neigh ADDRESS` → its MAC, `fdb MAC` → its node. */
   readonly peers: Entries;
@@ -119,27 +127,26 @@ function subnetPairElements(
 }
 
 /** Returns the settings for one subnet of a network. `whole` is the network with all of its subnets. */
-const networkSettings = (
+function networkSettings(
   { overlay, isEncrypted, isProxied }: NetworkRow,
   gateway: string | undefined,
   whole: NetworkRow,
-): RowSettings => ({
-  peers: [],
-  elements: [
-    [`ip networks ${overlay.subnet}`, ''],
-    ...(isProxied ? [[`ip proxied ${overlay.subnet}`, ''] as const] : []),
-    ...(whole.isIngress ? [overlay] : subnetsOf(whole.overlay)).flatMap(
-      (other): Entries => [
-        ...subnetPairElements('ip', overlay.subnet, other.subnet),
-        ...subnetPairElements('ip6', overlay.ipv6?.subnet, other.ipv6?.subnet),
-      ],
-    ),
-    ...(gateway === undefined ? [] : [[`ip gateways ${gateway}`, ''] as const]),
-    ...(isEncrypted
-      ? []
-      : ['ip', 'ip6'].map((of) => [`${of} carried ${overlay.vni}`, `${overlay.vni}`] as const)),
-  ],
-});
+): RowSettings {
+  const elements: Entries[number][] = [[`ip networks ${overlay.subnet}`, '']];
+  if (isProxied) elements.push([`ip proxied ${overlay.subnet}`, '']);
+  const reachableSubnets = whole.isIngress ? [overlay] : subnetsOf(whole.overlay);
+  for (const destination of reachableSubnets)
+    elements.push(
+      ...subnetPairElements('ip', overlay.subnet, destination.subnet),
+      ...subnetPairElements('ip6', overlay.ipv6?.subnet, destination.ipv6?.subnet),
+    );
+  if (gateway !== undefined) elements.push([`ip gateways ${gateway}`, '']);
+  // The map `carried` lists the VXLAN IDs of the unencrypted networks.
+  if (!isEncrypted)
+    for (const family of ['ip', 'ip6'])
+      elements.push([`${family} carried ${overlay.vni}`, `${overlay.vni}`]);
+  return { peers: [], elements };
+}
 
 /** Returns the settings for another node. Responses to clients that connected to it return through it, by their connections' mark. */
 function nodeSettings(node: NodeRow, network: NetworkRow): RowSettings {
@@ -202,15 +209,16 @@ const remoteTaskSettings = (
  * nodes do not know it. The `routed` element sends its frames to the gateway, which routes them to the container.
  */
 function localTaskSettings(
-  { id, serviceId, address: own }: TaskRow,
+  { id, serviceId, address: ipv4 }: TaskRow,
   network: NetworkRow,
 ): RowSettings {
-  const elements = dualStackAddresses(network, own).flatMap((address): Entries => {
-    const isIpv4 = address === own;
+  const elements = dualStackAddresses(network, ipv4).flatMap((address): Entries => {
+    const isIpv4 = address === ipv4;
     const toItself = [`${isIpv4 ? 'ip' : 'ip6'} hairpin ${address} . ${address}`, ''] as const;
     const routed = `bridge ${isIpv4 ? 'routed' : 'routed_ipv6'} ${address}`;
     const { gateway } = network.overlay;
-    return id === serviceId ? [toItself, [routed, macOf(gateway)]] : [toItself];
+    const isStandalone = id === serviceId;
+    return isStandalone ? [toItself, [routed, macOf(gateway)]] : [toItself];
   });
   return { peers: [], elements };
 }
@@ -244,8 +252,15 @@ function virtualIpSettings(table: Table, network: NetworkRow, service: ServiceRo
       const held = [`${family} vip_services ${address}`, heldVerdict(service.id)] as const;
       return service.holdsClients === true ? [idle, held] : [idle];
     }
-    const own = family === 'ip' ? backends : backends.flatMap((one) => ipv6Of(whole, one) ?? []);
-    return balanceElements('vip', address, own, { ...anywhere, family }, service.isCounted);
+    const familyBackends =
+      family === 'ip' ? backends : backends.flatMap((one) => ipv6Of(whole, one) ?? []);
+    return balanceElements(
+      'vip',
+      address,
+      familyBackends,
+      { ...anywhere, family },
+      service.isCounted,
+    );
   });
   const mac = macOf(overlay.gateway);
   return {
@@ -262,7 +277,7 @@ function publishedPortSettings(
   self: string,
 ): RowSettings {
   const backends = publishedBackends(table, service, self);
-  const ofIpv6 = backends.flatMap((address) => ipv6Of(network.overlay, address) ?? []);
+  const ipv6Backends = backends.flatMap((address) => ipv6Of(network.overlay, address) ?? []);
   const elements = publishedPortsOf(service).flatMap((published): Entries => {
     const { Protocol, PublishedPort, TargetPort, bind } = published;
     const place = placeOf(bind);
@@ -273,13 +288,13 @@ function publishedPortSettings(
       const port = String(PublishedPort);
       return balanceElements(Protocol, port, targets, { ...place, family }, service.isCounted);
     };
-    const hidden = [`ip ${Protocol}_hidden ${PublishedPort}`, ''] as const;
-    return [
-      ...leadTo(backends, 'ip'),
-      // A port that is bound to an IPv4 address is not published in IPv6.
-      ...(ofIpv6.length > 0 && place.set !== 'at_address' ? leadTo(ofIpv6, 'ip6') : []),
-      ...(service.hidesClients === true ? [hidden] : []),
-    ];
+    const portElements = [...leadTo(backends, 'ip')];
+    // A port that is bound to an IPv4 address is not published in IPv6.
+    const isPublishedInIpv6 = ipv6Backends.length > 0 && place.mapSuffix !== 'at_address';
+    if (isPublishedInIpv6) portElements.push(...leadTo(ipv6Backends, 'ip6'));
+    if (service.hidesClients === true)
+      portElements.push([`ip ${Protocol}_hidden ${PublishedPort}`, '']);
+    return portElements;
   });
   return { peers: [], elements: [...targetsOf(table, network, service), ...elements] };
 }
@@ -306,32 +321,44 @@ function heldPort(
   service: ServiceRow,
   protocol: string,
   port: number,
-  { set, before }: typeof anywhere,
+  { mapSuffix, keyPrefix }: Place,
 ): Entries {
   if (service.holdsClients !== true) return [];
-  const families = overlay.ipv6 === undefined || set === 'at_address' ? ['ip'] : ['ip', 'ip6'];
+  const isIpv4Only = overlay.ipv6 === undefined || mapSuffix === 'at_address';
+  const families = isIpv4Only ? ['ip'] : ['ip', 'ip6'];
   return families.map((family) => [
-    `${family} ${protocol}_${set} ${before}${port}`,
+    `${family} ${protocol}_${mapSuffix} ${keyPrefix}${port}`,
     heldVerdict(service.id),
   ]);
 }
 
-/** Returns where a node publishes a port: on all addresses, on one address, or on one interface. */
-function placeOf(bind: string | undefined): typeof anywhere {
+/** Where a node accepts connections to a port: on all addresses, on one address, or on one interface. */
+interface Place {
+  readonly family: string;
+  /** The end of the nftables map's name, as in `tcp_at_address`. */
+  readonly mapSuffix: 'services' | 'at_address' | 'at_device';
+  /** What precedes the port in the map's key: the address, the interface, or nothing. */
+  readonly keyPrefix: string;
+}
+
+const anywhere: Place = { family: 'ip', mapSuffix: 'services', keyPrefix: '' };
+
+/** Returns the place of a published port. `bind` is an IPv4 address or an interface's name, and undefined for all addresses. */
+function placeOf(bind: string | undefined): Place {
   if (bind === undefined) return anywhere;
   return isIPv4(bind)
-    ? { ...anywhere, set: 'at_address', before: `${bind} . ` }
-    : { ...anywhere, set: 'at_device', before: `"${bind}" . ` };
+    ? { ...anywhere, mapSuffix: 'at_address', keyPrefix: `${bind} . ` }
+    : { ...anywhere, mapSuffix: 'at_device', keyPrefix: `"${bind}" . ` };
 }
-/** The place of a port on all addresses. `set` is the end of the nftables map's name, and `before` precedes the port in its key. */
-const anywhere = { family: 'ip', set: 'services', before: '' };
 
 /** Returns the addresses of the serving tasks. If the service prefers local tasks and this node has some, it returns only those. */
 function publishedBackends(table: Table, service: ServiceRow, self: string): readonly string[] {
-  const own = table
+  const localBackends = table
     .tasksOf(service)
     .flatMap(({ isServing, address, nodeId }) => (isServing && nodeId === self ? address : []));
-  return service.prefersLocal === true && own.length > 0 ? own : backendsOf(table, service);
+  return service.prefersLocal === true && localBackends.length > 0
+    ? localBackends
+    : backendsOf(table, service);
 }
 
 const backendsOf = (table: Table, service: ServiceRow): readonly string[] =>
@@ -347,14 +374,14 @@ const balanceElements = (
   kind: string,
   target: string,
   backends: readonly string[],
-  { family, set, before } = anywhere,
+  { family, mapSuffix, keyPrefix }: Place,
   isCounted = false,
 ): Entries => [
   ...backends.map(
     (backend, i) => [`${family} ${kind}_backends ${target} . ${i}`, backend] as const,
   ),
   [
-    `${family} ${kind}_${set} ${before}${target}`,
+    `${family} ${kind}_${mapSuffix} ${keyPrefix}${target}`,
     `goto ${kind}_${backends.length}${isCounted ? '_counted' : ''}`,
   ],
 ];
