@@ -46,7 +46,9 @@ export interface RouteTasks {
 function mayBePlaced(view: View, { status, byUpdate, replaces }: Task): boolean {
   if (!status.err || byUpdate) return true;
   // A `displaced` task was preempted, or stopped for an operation on its volume. One that no longer exists counts as displaced.
-  return replaces !== undefined && (view.task(replaces) ?? { displaced: true }).displaced === true;
+  if (replaces === undefined) return false;
+  const predecessor = view.task(replaces);
+  return predecessor === undefined || predecessor.displaced === true;
 }
 
 /** Reports whether the task was healthy and listening according to its node's last report, even if that node is down now. */
@@ -55,24 +57,29 @@ const wasReady = (route: ServiceRoute, task: Task): boolean =>
 
 /** Groups the tasks of a route's service by whether they can take requests. */
 export function tasksOf(view: View, route: ServiceRoute): RouteTasks {
-  const [ready, leaving, unready]: [Task[], Task[], Task[]] = [[], [], []];
-  const isUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
-  const listens = (task: Task): boolean => wasReady(route, task) && isUp(task);
+  const isNodeUp = ({ nodeId }: Task): boolean => takesClients(view.node(nodeId));
+  const listens = (task: Task): boolean => wasReady(route, task) && isNodeUp(task);
   const tasks = [...view.tasksOfService(route.service.id)];
-  // A probe can be wrong, so a task that fails it is left out only if another task can take the requests.
-  const hasChoice = tasks.some(
+  // A probe can be wrong, so an unproven task is left out only if another task can take the requests.
+  const hasProvenTask = tasks.some(
     (one) => isWanted(one.desired) && listens(one) && !isUnproven(route, one),
   );
+  const isLeftOut = (task: Task): boolean => hasProvenTask && isUnproven(route, task);
+  const ready: Task[] = [];
+  const leaving: Task[] = [];
+  const unready: Task[] = [];
   for (const task of tasks) {
     if (isTerminal(task.status.state)) continue;
-    if (listens(task) && !(hasChoice && isUnproven(route, task)))
-      (isWanted(task.desired) ? ready : leaving).push(task);
-    else if (isWanted(task.desired)) unready.push(task);
+    const canServe = listens(task) && !isLeftOut(task);
+    const shouldRun = isWanted(task.desired);
+    if (canServe && shouldRun) ready.push(task);
+    else if (canServe) leaving.push(task);
+    else if (shouldRun) unready.push(task);
   }
   // `isSettled` means that the application has probably finished starting, so it will not become ready by waiting.
   const coming = unready.filter(
     (task) =>
-      (task.nodeId === '' ? mayBePlaced(view, task) : isUp(task)) &&
+      (task.nodeId === '' ? mayBePlaced(view, task) : isNodeUp(task)) &&
       !task.sockets?.isSettled &&
       !isInRestartLoop(task),
   );
@@ -95,6 +102,9 @@ const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]):
   !isListening(route, task) &&
   ports.some((port) => task.sockets?.open.includes(port));
 
+/** `maySleep` makes requests wait for a task. `drainS` is how long a stopping task may take to finish its requests. */
+type Backends = Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS' | 'scheme'>;
+
 /**
  * Returns a route's backends. The cases, in order:
  * - No task is ready, but a task is expected or the service is scaled to zero: the route is held, and uses the virtual IP. A held request
@@ -102,68 +112,91 @@ const isUnchecked = (route: ServiceRoute, task: Task, ports: readonly number[]):
  * - Normally the backends are the tasks' own addresses, because idle connections to a virtual IP would stay with tasks that stop.
  * - A service that autoscales on connections uses the virtual IP, where the connections are counted. `tasks` then lists the tasks'
  *   addresses separately.
- *
- * `maySleep` makes requests wait for a task. `drainS` is how long a stopping task may take to finish its requests.
  */
-export function backendsOf(
-  view: View,
-  route: ServiceRoute,
-): Pick<SiteRoute, 'backends' | 'tasks' | 'maySleep' | 'isHeld' | 'drainS' | 'scheme'> {
+export function backendsOf(view: View, route: ServiceRoute): Backends {
   const { spec, endpoint } = route.service;
-  const backendsAt = (port: number, addresses: readonly NetworkAddress[] = []): readonly string[] =>
-    addresses
-      .filter(({ networkId }) => isProxyNetwork(view, networkId))
-      .map(({ address }) => `${address}:${port}`);
-  const { ready, leaving, unready, coming: starting } = tasksOf(view, route);
+  const { ready, leaving, unready, coming } = tasksOf(view, route);
   // These tasks were ready at their last report, but get no requests now, usually because their node is down.
   const formerlyReady = unready.filter((task) => wasReady(route, task));
   // Requests wait for such a node to return, or for a replacement task, but not for a task that is stranded there after its grace period.
-  const coming = [...starting, ...formerlyReady.filter(({ isStranded }) => !isStranded)];
+  const expected = [...coming, ...formerlyReady.filter(({ isStranded }) => !isStranded)];
   const draining = leaving.length > 0 && { drainS: Math.ceil(drainLimitOf(spec.Labels) / 1_000) };
-  // Holds the route while a task is expected, or the service is scaled to zero. In `dnsrr` mode there is no virtual IP to wait on.
-  if (ready.length === 0 && (coming.length > 0 || isAsleep(spec))) {
-    const hasNoVirtualIp = spec.EndpointSpec?.Mode === 'dnsrr';
-    const targets = hasNoVirtualIp
-      ? coming.flatMap(({ addresses = [] }) => addresses)
-      : endpoint?.virtualIps;
-    const backends = expectedPorts(route, coming).flatMap((port) => backendsAt(port, targets));
-    if (backends.length > 0)
-      return {
-        backends,
-        tasks: [],
-        maySleep: true,
-        isHeld: true,
-        ...draining,
-        ...compact({ scheme: route.options.scheme }),
-      };
-  }
+
+  const shouldHold = ready.length === 0 && (expected.length > 0 || isAsleep(spec));
+  const held = shouldHold ? heldBackends(view, route, expected) : [];
+  if (held.length > 0)
+    return {
+      backends: held,
+      tasks: [],
+      maySleep: true,
+      isHeld: true,
+      ...draining,
+      ...compact({ scheme: route.options.scheme }),
+    };
+
   // Without a ready task, one that is about to stop or whose node is down is better than none, unless the service has 0 replicas.
+  const needsLastResort = ready.length === 0 && spec.Mode.Replicated?.Replicas !== 0;
   const lastResorts = leaving.length > 0 ? leaving : formerlyReady;
-  const usable = ready.length > 0 || spec.Mode.Replicated?.Replicas === 0 ? ready : lastResorts;
-  // a route has one scheme, so it changes when the first task with the new one is ready
-  const schemes = usable.map((task) => schemeOf(route, task));
-  const scheme =
-    schemes.length === 0 || schemes.includes(route.options.scheme)
-      ? route.options.scheme
-      : schemes[0];
-  const serving = usable.filter((_, i) => schemes[i] === scheme);
-  const tasks = serving.flatMap((task) => backendsAt(portOf(route, task), task.addresses)).sort();
+  const usable = needsLastResort ? lastResorts : ready;
+  const { scheme, serving } = chooseScheme(route, usable);
+  const taskBackends = serving
+    .flatMap((task) => backendsAt(view, portOf(route, task), task.addresses))
+    .sort();
   const ports = [...new Set(serving.map((task) => portOf(route, task)))].sort((a, b) => a - b);
-  // The virtual IP is used only if the service scales on connections (`isCounted`), and no task has to be avoided: it leads to all
-  // tasks, including a new one that does not respond or has another scheme.
+
+  // The virtual IP leads to all tasks, including a new one that does not respond or has another scheme.
   const mustAvoidSomeTask =
     serving.length < usable.length ||
     unready.some((task) => isUnproven(route, task) || isUnchecked(route, task, ports));
-  if (!isCounted(spec) || mustAvoidSomeTask)
-    return compact({ backends: tasks, maySleep: false, scheme });
-  const backends = ports.flatMap((port) => backendsAt(port, endpoint?.virtualIps));
+  const usesVirtualIp = isCounted(spec) && !mustAvoidSomeTask;
+  if (!usesVirtualIp) return compact({ backends: taskBackends, maySleep: false, scheme });
   return {
-    backends,
-    tasks,
+    backends: ports.flatMap((port) => backendsAt(view, port, endpoint?.virtualIps)),
+    tasks: taskBackends,
     maySleep: idleMsOf(spec) !== undefined,
     ...draining,
     ...compact({ scheme }),
   };
+}
+
+/** Returns `ADDRESS:PORT` for those of the addresses that are on one of the proxy's networks. */
+function backendsAt(
+  view: View,
+  port: number,
+  addresses: readonly NetworkAddress[] = [],
+): readonly string[] {
+  return addresses
+    .filter(({ networkId }) => isProxyNetwork(view, networkId))
+    .map(({ address }) => `${address}:${port}`);
+}
+
+/** Returns the backends of a held route. In `dnsrr` mode there is no virtual IP, so requests wait at the expected tasks' addresses. */
+function heldBackends(
+  view: View,
+  route: ServiceRoute,
+  expected: readonly Task[],
+): readonly string[] {
+  const { spec, endpoint } = route.service;
+  const hasNoVirtualIp = spec.EndpointSpec?.Mode === 'dnsrr';
+  const targets = hasNoVirtualIp
+    ? expected.flatMap(({ addresses = [] }) => addresses)
+    : endpoint?.virtualIps;
+  return expectedPorts(route, expected).flatMap((port) => backendsAt(view, port, targets));
+}
+
+/**
+ * Returns the scheme that the route uses now, and the tasks that speak it. A route has only one scheme. When an update changes it, the
+ * route keeps the old one until the first task with the new one is usable.
+ */
+function chooseScheme(
+  route: ServiceRoute,
+  usable: readonly Task[],
+): { readonly scheme: SiteRoute['scheme']; readonly serving: readonly Task[] } {
+  const configured = route.options.scheme;
+  const schemes = usable.map((task) => schemeOf(route, task));
+  const canUseConfigured = schemes.length === 0 || schemes.includes(configured);
+  const scheme = canUseConfigured ? configured : schemes[0];
+  return { scheme, serving: usable.filter((_, i) => schemes[i] === scheme) };
 }
 
 /** How long after a service was written its first backend is expected, ms. */

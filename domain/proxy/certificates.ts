@@ -1,3 +1,10 @@
+/**
+ * Decides when the certificate of each routed hostname is obtained, and records the attempts in the hostname's `Domain`.
+ * An "order" obtains one certificate, either from a CA by ACME or by reading a secret. Its steps are:
+ * - `planCertificates` selects the orders that are due, and records their start.
+ * - `challengeBegun` stores the token of an ACME challenge, to which the proxies then respond.
+ * - `orderEnded` stores the certificate, or the error with the time of the next attempt.
+ */
 import { backoffMs } from '../../lib/async.ts';
 import { limits } from '../common/limits.ts';
 import type { Dependency } from '../model/dependency.ts';
@@ -43,10 +50,10 @@ const renewalTime = ({ notBefore, notAfter }: SiteCertificate): number =>
 
 /** Returns the order for a hostname: from the secret that a route names, or else by ACME. Returns undefined if that secret is missing. */
 export function orderFor(view: View, host: string, routes: readonly Route[]): Order | undefined {
-  const own = routes.find(({ secret }) => secret !== undefined);
-  if (own?.secret === undefined)
+  const routeWithSecret = routes.find(({ secret }) => secret !== undefined);
+  if (routeWithSecret?.secret === undefined)
     return { host, source: view.get('proxy', proxyId)?.spec.Directory ?? '' };
-  const secret = routeSecretOf(view, own.service.spec, own.secret);
+  const secret = routeSecretOf(view, routeWithSecret.service.spec, routeWithSecret.secret);
   return secret && { host, source: secret.id, secret };
 }
 
@@ -85,19 +92,21 @@ export function planCertificates(
   const proxies = [...view.tasksOfService(view.get('proxy', proxyId)?.serviceId ?? '')];
   // An ACME order needs a running proxy to respond to the CA's challenge.
   const canValidate = proxies.some(({ status }) => status.state === 'running');
-  const queue = [...routes]
-    .flatMap(([host, own]) => orderFor(view, host, own) ?? [])
-    .filter(({ host, secret }) => !running.has(host) && (canValidate || secret))
+  const canBegin = ({ host, secret }: Order): boolean =>
+    !running.has(host) && (canValidate || secret !== undefined);
+  const possibleOrders = [...routes]
+    .flatMap(([host, hostRoutes]) => orderFor(view, host, hostRoutes) ?? [])
+    .filter(canBegin);
+  // The times are capped, so that the plan runs at least once an hour.
+  const queue = possibleOrders
     .map((order) => ({ order, at: Math.min(dueTime(view, order), now + hour) }))
     .sort((a, b) => a.at - b.at);
   const due = queue.filter(({ at }) => at <= now).map(({ order }) => order);
-  // reading a secret takes no time, so it does not wait for the CA
-  const orders = [
-    ...due.filter(({ secret }) => secret).slice(0, limits.certificateOrdersMax),
-    ...due
-      .filter(({ secret }) => !secret)
-      .slice(0, Math.max(0, limits.certificateOrdersMax - running.size)),
-  ];
+  // Reading a secret takes no time, so such orders do not wait for the running ones.
+  const fromSecrets = due.filter(({ secret }) => secret).slice(0, limits.certificateOrdersMax);
+  const acmeCapacity = Math.max(0, limits.certificateOrdersMax - running.size);
+  const fromAcme = due.filter(({ secret }) => !secret).slice(0, acmeCapacity);
+  const orders = [...fromSecrets, ...fromAcme];
   const unused = [...view.list('domain')].filter(({ id }) => !routes.has(id) && !running.has(id));
   return {
     orders,
@@ -128,15 +137,16 @@ function attempted(view: View, order: Order, now: number): Change {
  * Returns the deletions of unused domains that have expired or exceed the limit.
  * A certificate and its back-off outlive the route, so that removing and redeploying a stack orders nothing.
  */
-const expiredDomainDeletions = (unused: readonly Domain[], now: number): readonly Change[] =>
-  unused
-    .map(({ id, certificate, attempts }) => ({
-      id,
-      until: Math.max(certificate?.notAfter ?? 0, (attempts?.retryAt ?? 0) + hour),
-    }))
-    .sort((a, b) => b.until - a.until)
-    .filter(({ until }, i) => until < now || i >= limits.unusedDomainsMax)
+function expiredDomainDeletions(unused: readonly Domain[], now: number): readonly Change[] {
+  const keptUntil = ({ certificate, attempts }: Domain): number =>
+    Math.max(certificate?.notAfter ?? 0, (attempts?.retryAt ?? 0) + hour);
+  const latestExpiryFirst = unused
+    .map((domain) => ({ id: domain.id, until: keptUntil(domain) }))
+    .sort((a, b) => b.until - a.until);
+  return latestExpiryFirst
+    .filter(({ until }, rank) => until < now || rank >= limits.unusedDomainsMax)
     .map(({ id }) => ({ op: 'delete', kind: 'domain', id }));
+}
 
 /** Records an ACME challenge token, so that the proxies respond to it. Unknown tokens belong to applications with their own ACME client. */
 export function challengeBegun(view: View, order: Order, token: string): readonly Change[] {

@@ -29,9 +29,11 @@ const settleMs = {
   silent: 300_000,
 } as const;
 
+/** Reports whether a task's listeners have been unchanged for long enough to count as final. */
 export function hasSettled(sockets: TaskSockets, unchangedMs: number, wasReady: boolean): boolean {
   const isSilent = sockets.open.length + sockets.unreachable.length === 0;
-  return unchangedMs >= settleMs[wasReady ? 'wasReady' : isSilent ? 'silent' : 'listening'];
+  if (wasReady) return unchangedMs >= settleMs.wasReady;
+  return unchangedMs >= (isSilent ? settleMs.silent : settleMs.listening);
 }
 
 /** Returns the task's address on the proxy's network, which is a routed service's last one. */
@@ -40,8 +42,7 @@ export const proxyAddressOf = ({ spec, addresses }: Task): string | undefined =>
 
 /**
  * Returns which ports the proxy can reach, and the forwarding rules that this needs.
- * An application that listens on its hostname gets the address of an arbitrary one of its networks. The proxy's connections are
- * forwarded to that address; if it is the one on the proxy's network, those of the other networks are.
+ * A port is `open` if it has a listener on all addresses, or on an IPv4 address other than loopback. Otherwise it is `unreachable`.
  * @param wanted ports to keep if there are too many
  */
 export function reachOf(
@@ -49,26 +50,50 @@ export function reachOf(
   proxyAddress: string,
   wanted: readonly number[],
 ): Reach {
-  const [open, unreachable, forwards]: [number[], string[], string[]] = [[], [], []];
   const applicationListeners = listeners.filter(({ address }) => address !== engineResolver);
-  const ports = [...Map.groupBy(applicationListeners, ({ port }) => port)]
-    .sort(([a], [b]) => Number(wanted.includes(b)) - Number(wanted.includes(a)) || a - b)
+  const wantedPortsFirst = (a: number, b: number): number =>
+    Number(wanted.includes(b)) - Number(wanted.includes(a)) || a - b;
+  const listenersByPort = [...Map.groupBy(applicationListeners, ({ port }) => port)]
+    .sort(([a], [b]) => wantedPortsFirst(a, b))
     .slice(0, limits.taskSocketsMax);
-  for (const [port, all] of ports) {
-    const addresses = all.map(({ address }) => address).sort();
-    const [first = ''] = addresses;
-    // Listeners on one specific IPv4 address, other than loopback.
-    const specificAddresses = addresses.filter(
-      (one) => ipv4Number(one) !== undefined && !one.startsWith('127.'),
-    );
+
+  const open: number[] = [];
+  const unreachable: string[] = [];
+  const forwards: string[] = [];
+  for (const [port, portListeners] of listenersByPort) {
+    const addresses = portListeners.map(({ address }) => address).sort();
+    const specificAddresses = addresses.filter(isNonLoopbackIpv4);
     const isEverywhere = addresses.includes('*') || addresses.includes('0.0.0.0');
-    if (isEverywhere || specificAddresses.length > 0) open.push(port);
-    else unreachable.push(`${first.includes(':') ? `[${first}]` : first}:${port}`);
-    if (isEverywhere || specificAddresses.length === 0) continue;
-    if (!specificAddresses.includes(proxyAddress))
-      forwards.push(`ip daddr ${proxyAddress} tcp dport ${port} dnat to ${specificAddresses[0]}`);
-    else if (specificAddresses.length === 1)
-      forwards.push(`fib daddr type local tcp dport ${port} dnat to ${proxyAddress}`);
+    if (isEverywhere) open.push(port);
+    else if (specificAddresses.length > 0) {
+      open.push(port);
+      forwards.push(...forwardingRules(port, specificAddresses, proxyAddress));
+    } else {
+      const [first = ''] = addresses;
+      const host = first.includes(':') ? `[${first}]` : first;
+      unreachable.push(`${host}:${port}`);
+    }
   }
   return { open, unreachable, forwards };
+}
+
+const isNonLoopbackIpv4 = (address: string): boolean =>
+  ipv4Number(address) !== undefined && !address.startsWith('127.');
+
+/**
+ * Returns the rules for a port that is open only on these addresses. That happens if an application listens on its hostname, which
+ * resolves to its address on an arbitrary one of its networks.
+ * - If it does not listen on the proxy's network, the proxy's connections are forwarded to where it listens.
+ * - If it listens only on the proxy's network, the connections from its other networks are forwarded there.
+ */
+function forwardingRules(
+  port: number,
+  addresses: readonly string[],
+  proxyAddress: string,
+): readonly string[] {
+  if (!addresses.includes(proxyAddress))
+    return [`ip daddr ${proxyAddress} tcp dport ${port} dnat to ${addresses[0]}`];
+  if (addresses.length === 1)
+    return [`fib daddr type local tcp dport ${port} dnat to ${proxyAddress}`];
+  return [];
 }

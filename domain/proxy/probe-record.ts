@@ -31,24 +31,34 @@ const restFactor = 50;
 /** A connection that is closed after this time counts as silence: the server has given up waiting for its application. */
 const promptCloseMsMax = 10_000;
 
-/** Returns the record after one more probe, which had the result `seen` and took `tookMs`. */
-export function afterProbe(last: ProbeRecord, seen: ProbeResult, tookMs: number): ProbeRecord {
-  const { port, isServerUp } = last.response;
+/**
+ * Returns the record after one more probe, which had the result `seen` and took `tookMs`. A probe ends in one of three ways:
+ * - A response: the state becomes `given`.
+ * - A promptly closed connection, from a task that has never responded: the second one in a row makes the state `unknown`.
+ * - Silence, which is every other failure: the state is `awaited`, or `given` if the task has responded before, until it is `overdue`.
+ */
+export function afterProbe(before: ProbeRecord, seen: ProbeResult, tookMs: number): ProbeRecord {
+  const { port, isServerUp } = before.response;
   if (seen === 'response') {
     const restMs = Math.min(Math.max(timeMs.every, tookMs * restFactor), timeMs.rarest);
     return { response: { port, state: 'given' }, restMs, failed: undefined };
   }
+
   // Once a task has responded, closing the connection cannot be its design, so that counts as silence.
-  const hadResponded = last.failed?.hadResponded ?? last.response.state === 'given';
-  const result = tookMs < promptCloseMsMax && !hadResponded ? seen : 'silence';
-  const isRepeat = last.failed?.result === result;
-  const ms = tookMs + (isRepeat ? last.failed.ms + last.restMs : 0);
+  const hadResponded = before.failed?.hadResponded ?? before.response.state === 'given';
+  const mayCloseByDesign = tookMs < promptCloseMsMax && !hadResponded;
+  const result = mayCloseByDesign ? seen : 'silence';
+  const isRepeat = before.failed?.result === result;
+  const failingMs = tookMs + (isRepeat ? before.failed.ms + before.restMs : 0);
   // The pause grows with the duration of the failure, up to about the regular interval.
-  const restMs = Math.min(timeMs.retry + ms / 4, timeMs.every + 2 * tookMs);
-  const next = { ...last, restMs, failed: { result, ms, hadResponded } };
+  const restMs = Math.min(timeMs.retry + failingMs / 4, timeMs.every + 2 * tookMs);
+  const record = { ...before, restMs, failed: { result, ms: failingMs, hadResponded } };
+
   if (result === 'closed')
-    return isRepeat ? { ...next, response: { port, state: 'unknown', isClosed: true } } : next;
-  const isOverdue = ms >= timeMs.overdue || last.response.state === 'overdue';
-  const state = isOverdue ? 'overdue' : hadResponded ? 'given' : 'awaited';
-  return { ...next, response: { port, state, ...(isServerUp && { isServerUp }) } };
+    return isRepeat ? { ...record, response: { port, state: 'unknown', isClosed: true } } : record;
+
+  const isOverdue = failingMs >= timeMs.overdue || before.response.state === 'overdue';
+  const stateUntilOverdue = hadResponded ? 'given' : 'awaited';
+  const state = isOverdue ? 'overdue' : stateUntilOverdue;
+  return { ...record, response: { port, state, ...(isServerUp && { isServerUp }) } };
 }

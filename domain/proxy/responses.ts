@@ -29,8 +29,10 @@ export const nonRedirectRoutesOf = (service: Service): readonly ServiceRoute[] =
   routesOfService(service).filter(({ options }) => options.redirectTo === undefined);
 
 /** Returns the path that is probed, as the application sees it. */
-const pathOf = ({ probe, path, options }: HttpRoute): string =>
-  probe ?? ((!options.stripsPrefix && encodeURI(path)) || '/');
+function pathOf({ probe, path, options }: HttpRoute): string {
+  if (probe !== undefined) return probe;
+  return options.stripsPrefix || path === '' ? '/' : encodeURI(path);
+}
 
 /** Returns one probe request for each port of the task that a route uses. */
 export function probesOf(service: Service, task: Task): readonly ResponseProbe[] {
@@ -96,30 +98,30 @@ export const hasSuccessor = (view: View, { serviceId, specVersion }: Task): bool
 /** A silent task is probed again when it gets a successor. The result is due this long after the update's first task is created, ms. */
 const reprobeMs = 10_000;
 
-/** Reports whether this task is silent and could replace one that works. A predecessor may have begun to respond since its last probe. */
+/**
+ * Reports whether this starting task is silent, and could replace a running task that works.
+ * For example, if version 1 responds and version 2 hangs, the update waits. If version 1 is overdue as well, nothing is lost by continuing.
+ */
 export function wouldBeWorse(view: View, route: ServiceRoute, task: Task, now: number): boolean {
   if (!startsSilently(route, task)) return false;
   const tasks = [...view.tasksOfService(task.serviceId)];
-  const isBeingProbed = !tasks.some(
+  const hasReprobeTimePassed = tasks.some(
     (one) => one.specVersion === task.specVersion && now - one.meta.createdAt >= reprobeMs,
   );
-  /**
-   * Reports whether a task of an older version may work better than the silent new task. The cases, in order:
-   * - The old task has no probe result: true if any task has ever responded on this route.
-   * - The old task is being probed again, and did not close the last connection: true.
-   * - The old task is not `unchecked`: true unless it is overdue.
-   * - The old task is `unchecked`: true unless the new task is `unchecked` too.
-   */
-  const mayBeBetter = (old: Task): boolean => {
-    const response = responseOf(route, old);
+  const mayOlderTaskWorkBetter = (older: Task): boolean => {
+    const response = responseOf(route, older);
+    // Without a probe result, the route's history decides.
     if (response === undefined) return hasResponded(route);
-    if (isBeingProbed && !response.isClosed) return true;
-    if (silenceOf(route, old) !== 'unchecked') return response.state !== 'overdue';
-    return silenceOf(route, task) !== 'unchecked';
+    // The older task is being probed again, and may have begun to respond since its last probe.
+    if (!hasReprobeTimePassed && !response.isClosed) return true;
+    // Silence that may be by design is better only than silence that is not.
+    if (silenceOf(route, older) === 'unchecked') return silenceOf(route, task) !== 'unchecked';
+    return response.state !== 'overdue';
   };
-  return tasks
-    .filter((old) => old.status.state === 'running' && isWanted(old.desired))
-    .some((old) => (old.specVersion < task.specVersion ? mayBeBetter(old) : responds(route, old)));
+  const running = tasks.filter((one) => one.status.state === 'running' && isWanted(one.desired));
+  return running.some((one) =>
+    one.specVersion < task.specVersion ? mayOlderTaskWorkBetter(one) : responds(route, one),
+  );
 }
 
 /** Describes a task's silence, with the remedy. Returns undefined in the first moments, when every healthy task is silent too. */

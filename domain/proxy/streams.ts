@@ -29,34 +29,54 @@ const trickle = { bytesPerMs: 16, spanMs: 1_000 } as const;
 
 const keyOf = ({ peer, port }: Connection): string => `${peer} ${port}`;
 
+interface Observation {
+  readonly at: number;
+  readonly sentBytes: number;
+}
+
 /** Follows the connections of one task through its drain. */
 export class StreamSorter {
   readonly #limitMs: number;
-  #first = new Map<string, { readonly at: number; readonly sentBytes: number }>();
+  /** The first observation of each open connection, from which its rate is measured. */
+  #firstSeen = new Map<string, Observation>();
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
   }
 
   /**
-   * Returns the connections that are streams, for which the drain need not wait.
+   * Records the task's present connections, and returns those that are streams, for which the drain need not wait.
    * @param isOver Whether the drain has reached its time limit.
    */
   streamsIn(all: readonly Connection[], now: number, isOver: boolean): readonly Connection[] {
-    const firstOf = (one: Connection) =>
-      this.#first.get(keyOf(one)) ?? { at: now, sentBytes: one.sentBytes };
-    this.#first = new Map(all.map((one) => [keyOf(one), firstOf(one)]));
+    const firstSeenOf = (one: Connection): Observation =>
+      this.#firstSeen.get(keyOf(one)) ?? { at: now, sentBytes: one.sentBytes };
+    this.#firstSeen = new Map(all.map((one) => [keyOf(one), firstSeenOf(one)]));
     return all.filter((one) => {
       if (one.isUpgraded) return true;
-      const { at, sentBytes } = firstOf(one);
-      const [spanMs, sent] = [now - at, one.sentBytes - sentBytes];
-      const isSlow = one.queuedBytes === 0 && sent <= spanMs * trickle.bytesPerMs;
-      if (spanMs < trickle.spanMs || !isSlow) return false;
-      // A slow connection is a stream if the task has sent last, and the request is at least as old as the drain limit. Until then, it
-      // may be a response that ends soon. Equal times may also mean a new request on a reused connection, so they count only at the end.
-      const { sentAgoMs, receivedAgoMs } = one;
-      if (isOver) return one.sentBytes > 0 && sentAgoMs <= receivedAgoMs;
-      return sentAgoMs < receivedAgoMs && receivedAgoMs >= this.#limitMs;
+      return isTrickling(one, firstSeenOf(one), now) && this.#hasEndlessResponse(one, isOver);
     });
   }
+
+  /**
+   * Reports whether the task has begun a response that will not end in time: the task was the last to send, and the request is at least
+   * as old as the drain limit. The response to a younger request may still end soon.
+   */
+  #hasEndlessResponse(
+    { sentBytes, sentAgoMs, receivedAgoMs }: Connection,
+    isOver: boolean,
+  ): boolean {
+    // Equal times may also mean a new request on a reused connection, so they count only once the drain is over.
+    if (isOver) return sentBytes > 0 && sentAgoMs <= receivedAgoMs;
+    const hasTaskSentLast = sentAgoMs < receivedAgoMs;
+    return hasTaskSentLast && receivedAgoMs >= this.#limitMs;
+  }
+}
+
+/** Reports whether a connection has sent too slowly for a download, although the proxy has taken all of its data. */
+function isTrickling(connection: Connection, firstSeen: Observation, now: number): boolean {
+  const observedMs = now - firstSeen.at;
+  if (observedMs < trickle.spanMs) return false;
+  const sentBytes = connection.sentBytes - firstSeen.sentBytes;
+  return connection.queuedBytes === 0 && sentBytes <= observedMs * trickle.bytesPerMs;
 }

@@ -2,6 +2,9 @@
  * Builds Traefik's dynamic configuration. Traefik expands it as a template, so it holds only validated text.
  * A site is a hostname with its routes. A route is "held" while it has no ready task, and its requests wait for one. `maySleep` is set
  * on held routes and those of services that scale to zero. `drainS` is how long a stopping task may take to finish its requests.
+ *
+ * In Traefik, a router matches a request, passes it through a chain of middlewares, and hands it to a service. The service lists the
+ * backends, and its transport says how to connect to them. `traefikConfig` is the entry point, and `addRoute` adds these for one route.
  */
 import type { FrontSettings, Site, SiteRoute } from '../model/proxy.ts';
 import { textDigest } from '../orchestration/network/table-digest.ts';
@@ -16,6 +19,37 @@ export const versionRoute = { host: 'version.natswarm.invalid', header: 'x-versi
 
 /** The most requests that may wait for a task of one route in one proxy. */
 const heldRequestsMax = 1_000;
+
+/**
+ * Returns the dynamic configuration for these sites as JSON, which is valid YAML.
+ * @param responder `ADDRESS:PORT` of the server for ACME challenges
+ */
+export function traefikConfig(
+  sites: readonly Site[],
+  front: FrontSettings,
+  responder: string,
+  version: number,
+): string {
+  const customResponseHeaders = { [versionRoute.header]: String(version) };
+  const http: Http = {
+    routers: { ...ownRouters(front), ...challengeRouters(sites) },
+    services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }, 'kept') },
+    serversTransports: { kept: reusingTransport, held: freshTransport },
+    middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
+  };
+  for (const { host, routes } of sites) {
+    const name = host.replaceAll('.', '_');
+    if (routes.length > 1 && routes.some(isRestricted))
+      Object.assign(http.routers, onBoth(`${name}-dots`, dotSegments(host)));
+    for (const [i, route] of routes.entries()) addRoute(http, `${name}-${i}`, host, route, front);
+  }
+  const keys = new Map(sites.flatMap(({ tls }) => (tls ? [[tls.chainPem, tls.keyPem]] : [])));
+  const certificates = Array.from(keys, ([certFile, keyFile]) => ({ certFile, keyFile }));
+  return JSON.stringify({
+    http,
+    ...(certificates.length > 0 && { tls: { certificates } }),
+  });
+}
 
 /**
  * The default transport, which keeps idle connections.
@@ -167,40 +201,36 @@ function ownMiddlewares({ path, users = [], hstsS, redirectTo, stripsPrefix }: S
  * @param front the settings for load balancers in front of the proxy
  */
 function addRoute(http: Http, name: string, host: string, route: SiteRoute, front: FrontSettings) {
-  const { allow, compresses, isHeld, maySleep, drainS } = route;
-  const define = ([kind, middleware]: readonly [string, object]): string => {
+  const { allow } = route;
+  const define: DefineMiddleware = (kind, middleware) => {
     http.middlewares[`${name}-${kind}`] = middleware;
     return `${name}-${kind}`;
   };
-  const retry = (): string =>
-    isHeld && drainS ? define(['wait', waitMiddleware(drainS)]) : maySleep ? 'wait' : 'retry';
-  const chain = [
-    ...Object.entries(ownMiddlewares(route)).map(define),
-    ...(compresses ? ['compress'] : []),
-    ...(isHeld ? ['bound'] : []),
-    ...(mayUseHttp2(route) ? [] : [retry()]),
-  ];
-  const chainWithAllowList = (kind: string, more?: object): readonly string[] =>
-    allow ? [define([kind, { ipAllowList: { sourceRange: allow, ...more } }]), ...chain] : chain;
+  const chain = middlewareChain(route, define);
+  const chainWithAllowList = (kind: string, options?: object): readonly string[] => {
+    if (!allow) return chain;
+    return [define(kind, { ipAllowList: { sourceRange: allow, ...options } }), ...chain];
+  };
+  addService(http, name, host, route);
+
   const rule = `Host(\`${host}\`)${pathRule(route)}`;
   // Longer paths win. The factor leaves a step free for the routers of forwarded requests below.
   const priority = priorities.routes + 2 * route.path.length;
   const direct = { entryPoints: ['https'], rule, priority, service: name };
-  // These are the names of `freshTransport` and `reusingTransport` in the configuration.
-  const sharedTransportName = reusesNoConnections(route) ? 'held' : 'kept';
-  if (mayUseHttp2(route)) http.serversTransports[name] = http2TransportOf(route);
-  http.services[name] = serviceOf(host, route, mayUseHttp2(route) ? name : sharedTransportName);
   http.routers[name] = { ...direct, middlewares: chainWithAllowList('allow'), tls: {} };
-  // An application may order certificates itself. Other requests for that path are redirected, and CAs follow that.
-  if (route.path === '' && !route.redirectTo && !isRestricted(route))
+
+  // An application may order certificates itself. Otherwise a challenge is redirected to HTTPS like any request, and CAs follow that.
+  const isOpenRootRoute = route.path === '' && !route.redirectTo && !isRestricted(route);
+  if (isOpenRootRoute)
     http.routers[`${name}-acme`] = {
       ...direct,
       entryPoints: ['http'],
       rule: `${rule} && PathPrefix(\`${challengeDir}\`)`,
       middlewares: chain,
     };
+
   if (front.trusted.length === 0) return;
-  // behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted
+  // Behind a load balancer, the client is the last address in X-Forwarded-For that is not trusted.
   const middlewares = chainWithAllowList('allow-forwarded', {
     ipStrategy: { excludedIPs: front.trusted },
   });
@@ -209,17 +239,45 @@ function addRoute(http: Http, name: string, host: string, route: SiteRoute, fron
   const ruleWithForwardedHeader = (header: string, value: string): string =>
     `${rule} && HeaderRegexp(\`X-Forwarded-${header}\`, \`${value}\`)`;
   // A load balancer that has terminated TLS forwards the request over HTTP. It is served instead of being redirected.
-  const overHttp = {
+  http.routers[`${name}-plain`] = {
+    ...forwarded,
     entryPoints: ['http'],
     rule: ruleWithForwardedHeader('Proto', '(?i)^(https|wss)(,|$)'),
   };
-  http.routers[`${name}-plain`] = { ...forwarded, ...overHttp };
   if (allow)
     http.routers[`${name}-forwarded`] = {
       ...forwarded,
       rule: ruleWithForwardedHeader('For', '.'),
       tls: {},
     };
+}
+
+/** Adds a middleware that only one route uses to the configuration, and returns its name. */
+type DefineMiddleware = (kind: string, middleware: object) => string;
+
+/** Returns the names of the middlewares that follow a route's allowlist, in order. The literal names are those of `sharedMiddlewares`. */
+function middlewareChain(route: SiteRoute, define: DefineMiddleware): readonly string[] {
+  const { compresses, isHeld, maySleep, drainS } = route;
+  const chain = Object.entries(ownMiddlewares(route)).map(([kind, one]) => define(kind, one));
+  if (compresses) chain.push('compress');
+  if (isHeld) chain.push('bound');
+  // The last middleware retries requests, which is unsafe with HTTP/2.
+  if (mayUseHttp2(route)) return chain;
+  if (isHeld && drainS) chain.push(define('wait', waitMiddleware(drainS)));
+  else chain.push(maySleep ? 'wait' : 'retry');
+  return chain;
+}
+
+/** Adds a route's service. A route that may use HTTP/2 gets a transport of its own, and all others use a shared one. */
+function addService(http: Http, name: string, host: string, route: SiteRoute): void {
+  if (mayUseHttp2(route)) {
+    http.serversTransports[name] = http2TransportOf(route);
+    http.services[name] = serviceOf(host, route, name);
+    return;
+  }
+  // These are the names of `freshTransport` and `reusingTransport` in the configuration.
+  const transportName = reusesNoConnections(route) ? 'held' : 'kept';
+  http.services[name] = serviceOf(host, route, transportName);
 }
 
 /** Returns the same router twice, with and without TLS. */
@@ -260,34 +318,3 @@ const ownRouters = ({ healthPath }: FrontSettings): Named => ({
     service: 'noop@internal',
   },
 });
-
-/**
- * Returns the dynamic configuration for these sites as JSON, which is valid YAML.
- * @param responder `ADDRESS:PORT` of the server for ACME challenges
- */
-export function traefikConfig(
-  sites: readonly Site[],
-  front: FrontSettings,
-  responder: string,
-  version: number,
-): string {
-  const customResponseHeaders = { [versionRoute.header]: String(version) };
-  const http: Http = {
-    routers: { ...ownRouters(front), ...challengeRouters(sites) },
-    services: { acme: serviceOf('', { path: '', backends: [responder], maySleep: false }, 'kept') },
-    serversTransports: { kept: reusingTransport, held: freshTransport },
-    middlewares: { ...sharedMiddlewares, version: { headers: { customResponseHeaders } } },
-  };
-  for (const { host, routes } of sites) {
-    const name = host.replaceAll('.', '_');
-    if (routes.length > 1 && routes.some(isRestricted))
-      Object.assign(http.routers, onBoth(`${name}-dots`, dotSegments(host)));
-    for (const [i, route] of routes.entries()) addRoute(http, `${name}-${i}`, host, route, front);
-  }
-  const keys = new Map(sites.flatMap(({ tls }) => (tls ? [[tls.chainPem, tls.keyPem]] : [])));
-  const certificates = Array.from(keys, ([certFile, keyFile]) => ({ certFile, keyFile }));
-  return JSON.stringify({
-    http,
-    ...(certificates.length > 0 && { tls: { certificates } }),
-  });
-}
