@@ -15,24 +15,26 @@ export function pinsAfter(
   held: string | undefined,
   now: number,
 ): PinnedKeys | undefined {
-  // with its first certificate as a manager, the node has no connections between servers yet
-  const current =
-    held === undefined || held === requested || pins.length === 0 ? [requested] : [held, requested];
-  const isRecent = (pin: string, ms: number): boolean => now - (pinsSeenAt[pin] ?? 0) < ms;
-  const ordered = [...pins.filter((pin) => !current.includes(pin)), ...current];
-  const isSame = ordered.length === pins.length && ordered.every((pin, i) => pin === pins[i]);
+  // With its first certificate as a manager, the node has no connections between servers yet, so its old key needs no pin.
+  const keepsHeldKey = held !== undefined && held !== requested && pins.length > 0;
+  const current = keepsHeldKey ? [held, requested] : [requested];
+  const former = pins.filter((pin) => !current.includes(pin));
+  const wasSeenWithin = (pin: string, ms: number): boolean => now - (pinsSeenAt[pin] ?? 0) < ms;
+
+  const reordered = [...former, ...current];
+  const isUnchanged =
+    reordered.length === pins.length && reordered.every((pin, i) => pin === pins[i]);
   // To save writes, unchanged pins get new timestamps only after half of their retention time.
-  if (isSame && current.every((pin) => isRecent(pin, limits.formerKeyRetentionMs / 2)))
-    return undefined;
-  const former = ordered
-    .slice(0, -current.length)
-    .filter((pin) => isRecent(pin, limits.formerKeyRetentionMs));
-  // The negative index keeps the newest former pins that fit beside the current ones.
-  const next = [...former.slice(current.length - limits.pinnedKeysMax), ...current];
+  const hasFreshTimestamp = (pin: string): boolean =>
+    wasSeenWithin(pin, limits.formerKeyRetentionMs / 2);
+  if (isUnchanged && current.every(hasFreshTimestamp)) return undefined;
+
+  const unexpired = former.filter((pin) => wasSeenWithin(pin, limits.formerKeyRetentionMs));
+  const formerMax = limits.pinnedKeysMax - current.length;
+  const newPins = [...unexpired.slice(-formerMax), ...current];
+  const seenAt = (pin: string): number => (current.includes(pin) ? now : (pinsSeenAt[pin] ?? 0));
   return {
-    pins: next,
-    pinsSeenAt: Object.fromEntries(
-      next.map((pin) => [pin, current.includes(pin) ? now : (pinsSeenAt[pin] ?? 0)]),
-    ),
+    pins: newPins,
+    pinsSeenAt: Object.fromEntries(newPins.map((pin) => [pin, seenAt(pin)])),
   };
 }

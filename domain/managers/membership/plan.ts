@@ -16,7 +16,7 @@ import {
  *
  * - "Replica" and "copy" both mean one server's copy of the log.
  * - A "placed" manager has reported its addresses. A "voter" is a manager that has finished joining, and so counts for majorities.
- * - A "going" manager has been demoted, or is marked as leaving. All other placed managers are "staying".
+ * - A "leaving" manager has been demoted, or is marked as leaving. All other placed managers are "staying".
  * - The log is standalone (`alone`) or clustered (`several`). Switching the form closes the log's generation, and begins a new generation.
  * - There are two leaders: the swarm's leader (`self`) runs this plan, and the log's leader (`survey.leader`) is elected by JetStream.
  */
@@ -83,26 +83,27 @@ export function planMembers(view: View, self: string, survey: LogSurvey | undefi
   const { form, closed } = formOf(view);
   if (closed) return none;
   const placed = placedManagers(view);
-  const going = placed.filter(isLeaving);
+  const leaving = placed.filter(isLeaving);
   const staying = placed.filter((node) => !isLeaving(node));
   if (shouldYieldLeadership(view, self)) return { step: 'yield' };
-  const isSelfLeaving = going.some(({ id }) => id === self);
+  const isSelfLeaving = leaving.some(({ id }) => id === self);
   // The last manager cannot leave, because nobody would hold the log.
   if (isSelfLeaving && staying.length === 0) return none;
   // A leader that is leaving gets here only if its successor cannot vote yet. Until the successor can vote, no manager leaves.
-  const leaving = isSelfLeaving ? [] : going;
+  const leavingNow = isSelfLeaving ? [] : leaving;
   return form === 'alone'
-    ? planStandalone(self, staying, leaving)
-    : planClustered(view, self, staying, leaving, survey);
+    ? planStandalone(self, staying, leavingNow)
+    : planClustered(view, self, staying, leavingNow, survey);
 }
 
 /** Plans the next step for a standalone log: it releases a leaving manager, or switches to a clustered log for a second manager. */
 function planStandalone(
   self: string,
   staying: readonly PlacedManager[],
-  [going]: readonly PlacedManager[],
+  leaving: readonly PlacedManager[],
 ): MemberStep {
-  if (going !== undefined) return { step: 'release', nodeId: going.id };
+  const [firstLeaving] = leaving;
+  if (firstLeaving !== undefined) return { step: 'release', nodeId: firstLeaving.id };
   return staying.some(({ id }) => id !== self) ? { step: 'close', form: 'several' } : none;
 }
 
@@ -119,7 +120,7 @@ function planClustered(
   view: View,
   self: string,
   staying: readonly PlacedManager[],
-  going: readonly PlacedManager[],
+  leaving: readonly PlacedManager[],
   survey: LogSurvey | undefined,
 ): MemberStep {
   if (survey === undefined) return wait({ kind: 'log-servers-silent' });
@@ -131,23 +132,31 @@ function planClustered(
   );
   if (formerManagerServer !== undefined)
     return wait({ kind: 'log-server-stopping', node: formerManagerServer.nodeId });
-  const departures = begunRemovalsFirst(going, survey).map((node): MemberStep => {
-    const otherVoters = [...staying, ...going.filter((other) => other !== node)].filter(isVoter);
-    // If only one voter would remain, the log becomes standalone instead of losing a server.
-    return otherVoters.length === 1
-      ? { step: 'close', form: 'alone' }
-      : planDeparture(node, survey);
-  });
-  const [first, ...more] = departures;
-  if (first !== undefined && first.step !== 'wait') return first;
-  // The first departure may be waiting for the removal of another leaving server, so such a removal goes ahead of it.
-  const next = more.find(({ step: each }) => each === 'mark-leaving' || each === 'forget') ?? first;
-  if (next !== undefined) return next;
-  const step = planReplicas(survey);
-  if (step.step !== 'none' || survey.leader !== self) return step;
+  const departureStep = nextDepartureStep(staying, leaving, survey);
+  if (departureStep !== undefined) return departureStep;
+  const replicaStep = planReplicas(survey);
+  if (replicaStep.step !== 'none' || survey.leader !== self) return replicaStep;
   // Nothing else is left to do, but this node leads both the swarm and the log. Another server should lead the log if one is online.
   const isAnotherOnline = survey.servers.some(({ nodeId, online }) => nodeId !== self && online);
   return isAnotherOnline && survey.unsettledUp === undefined ? { step: 'lead-elsewhere' } : none;
+}
+
+/** Plans the departure of each leaving manager, and returns the one step to take now. Returns undefined if no manager is leaving. */
+function nextDepartureStep(
+  staying: readonly PlacedManager[],
+  leaving: readonly PlacedManager[],
+  survey: LogSurvey,
+): MemberStep | undefined {
+  const [first, ...later] = begunRemovalsFirst(leaving, survey).map((node): MemberStep => {
+    const otherVoters = [...staying, ...leaving.filter((other) => other !== node)].filter(isVoter);
+    // If only one voter would remain, the log becomes standalone instead of losing a server.
+    if (otherVoters.length === 1) return { step: 'close', form: 'alone' };
+    return planDeparture(node, survey);
+  });
+  if (first?.step !== 'wait') return first;
+  // The first departure may be waiting for the removal of another leaving server, so such a removal goes ahead of it.
+  const removal = later.find(({ step }) => step === 'mark-leaving' || step === 'forget');
+  return removal ?? first;
 }
 
 /** Adapts the number of copies. Servers that are offline keep their copies until they return or are demoted. */
@@ -172,37 +181,44 @@ function planReplicas({ servers, replicas, unsettledUp }: LogSurvey): MemberStep
 function planDeparture(node: PlacedManager, survey: LogSurvey): MemberStep {
   const nodeServer = survey.servers.find(({ nodeId }) => nodeId === node.id);
   if (nodeServer === undefined) return { step: 'release', nodeId: node.id };
-  const members = survey.servers.length;
-  const rest = survey.servers.filter((server) => server !== nodeServer);
-  const up = rest.filter(({ online }) => online).length;
-  // a stalled server may not vote, and the group would never settle with it
+  const serverCount = survey.servers.length;
+  const remaining = survey.servers.filter((server) => server !== nodeServer);
+  // A stalled server may not vote, and the group would never settle with it.
   const isWorking = nodeServer.online && node.manager.stall === undefined;
-  // the present group must agree on the removal, and the remaining one must work
-  const needed = Math.max(majorityOf(members) - (isWorking ? 1 : 0), majorityOf(members - 1));
-  const copies = rest.filter(({ copy }) => copy !== 'none').length;
-  const current = rest.filter(({ online, copy }) => online && copy === 'current').length;
-  if (up < needed || current < majorityOf(copies))
-    return wait({ kind: 'log-servers-short', up, of: members, node: node.id });
-  // a manager that is promoted again must know that this membership has ended, whichever leader removes the server
-  const forget: MemberStep =
+
+  // The present group must agree on the removal, for which a working server votes too. The remaining group must then have a majority.
+  const neededForRemoval = majorityOf(serverCount) - (isWorking ? 1 : 0);
+  const neededAfterRemoval = majorityOf(serverCount - 1);
+  const onlineCount = remaining.filter(({ online }) => online).length;
+  const hasEnoughOnline = onlineCount >= Math.max(neededForRemoval, neededAfterRemoval);
+  const copyCount = remaining.filter(({ copy }) => copy !== 'none').length;
+  const currentCount = remaining.filter(({ online, copy }) => online && copy === 'current').length;
+  const hasEnoughCurrentCopies = currentCount >= majorityOf(copyCount);
+  if (!hasEnoughOnline || !hasEnoughCurrentCopies)
+    return wait({ kind: 'log-servers-short', up: onlineCount, of: serverCount, node: node.id });
+
+  // The mark is stored first, so that a manager that is promoted again knows that this membership has ended, even under a new leader.
+  const removalStep: MemberStep =
     node.manager.leaving === true
       ? { step: 'forget', server: nodeServer.peer }
       : { step: 'mark-leaving', nodeId: node.id };
-  if (!isWorking) return forget;
+  if (!isWorking) return removalStep;
   if (survey.unsettledUp !== undefined) return waitSettled(survey.unsettledUp);
   const step = planReplicas(survey);
   if (step.step !== 'none') return step;
-  return survey.leader === node.id ? { step: 'lead-elsewhere' } : forget;
+  return survey.leader === node.id ? { step: 'lead-elsewhere' } : removalStep;
 }
 
 /** Continues begun removals first: managers whose server has left, then those marked as leaving. */
 function begunRemovalsFirst(
-  going: readonly PlacedManager[],
+  leaving: readonly PlacedManager[],
   survey: LogSurvey,
 ): readonly PlacedManager[] {
-  const rank = (node: PlacedManager): number =>
-    hasLeft(node, survey) ? 0 : node.manager.leaving === true ? 1 : 2;
-  return [...going].sort((a, b) => rank(a) - rank(b));
+  const rank = (node: PlacedManager): number => {
+    if (hasLeft(node, survey)) return 0;
+    return node.manager.leaving === true ? 1 : 2;
+  };
+  return [...leaving].sort((a, b) => rank(a) - rank(b));
 }
 
 /** Reports whether the manager's server has left the group. The manager still counts as a member until the `release` step. */
@@ -216,9 +232,9 @@ export function missingReplicaReason(survey: LogSurvey, nodeId: string): string 
   if (nodeServer.copy === 'current' || nodeServer.hasAllRecords === true) return undefined;
   const copies = survey.servers.filter(({ copy }) => copy !== 'none').length;
   if (nodeServer.copy === 'none' && copies >= replicasMax) return undefined;
-  return nodeServer.copy === 'behind'
-    ? 'its state log replica is catching up'
-    : `it is waiting for a state log replica${survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`}`;
+  if (nodeServer.copy === 'behind') return 'its state log replica is catching up';
+  const cause = survey.unsettledUp === undefined ? '' : `: ${survey.unsettledUp}`;
+  return `it is waiting for a state log replica${cause}`;
 }
 
 const isGone = (view: View, nodeId: string): boolean => view.node(nodeId)?.manager === undefined;
