@@ -68,24 +68,30 @@ const claimsOf = ({ tags }: StoredSnapshot): readonly string[] =>
 export function completeSnapshots(stored: readonly StoredSnapshot[]): readonly Snapshot[] {
   const runs = Map.groupBy(stored, (one) => tagOf(one, 'run') ?? one.id);
   const complete = [...runs.values()].flatMap((parts) => {
-    const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
-    const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));
-    // A receipt's tag has the start of the ID of the snapshot that it declares complete. '-' matches no ID.
-    const proven =
-      receipt && parts.find(({ id }) => id.startsWith(tagOf(receipt, snapshotTags.receipt) || '-'));
-    const data = tagged ?? (proven && { ...proven, tags: [...proven.tags, ...receipt.tags] });
-    return data ? { ...data, parts: parts.map(({ id }) => id) } : [];
+    const snapshot = completeSnapshotOfRun(parts);
+    return snapshot ? { ...snapshot, parts: parts.map(({ id }) => id) } : [];
   });
   complete.sort((a, b) => a.at - b.at);
   // This maps each claimed identity to the identity that continues it, so that the snapshots of both identities form one history.
   const heirs = new Map(
     complete.flatMap((one) => claimsOf(one).map((old) => [old, identityOf(one)])),
   );
-  return complete.map((one) => ({
-    ...one,
-    history: heirs.get(identityOf(one)) ?? identityOf(one),
-    ...(hasTag(one, snapshotTags.empty) && { bytes: 0 }),
-  }));
+  return complete.map((one) => {
+    const history = heirs.get(identityOf(one)) ?? identityOf(one);
+    return hasTag(one, snapshotTags.empty) ? { ...one, history, bytes: 0 } : { ...one, history };
+  });
+}
+
+/** Returns the complete snapshot among those of one run, or undefined if the run has none. A receipt's tags count as the snapshot's. */
+function completeSnapshotOfRun(parts: readonly StoredSnapshot[]): StoredSnapshot | undefined {
+  const tagged = parts.find((one) => hasTag(one, snapshotTags.complete));
+  if (tagged) return tagged;
+  const receipt = parts.find((one) => hasTag(one, snapshotTags.receipt));
+  if (!receipt) return undefined;
+  // A receipt's tag has the start of the ID of the snapshot that it declares complete. '-' matches no ID.
+  const idPrefix = tagOf(receipt, snapshotTags.receipt) || '-';
+  const declared = parts.find(({ id }) => id.startsWith(idPrefix));
+  return declared && { ...declared, tags: [...declared.tags, ...receipt.tags] };
 }
 
 /** Returns the first pass of the run that made this backup, if the repository still has that first pass. */
@@ -125,11 +131,11 @@ export function surplusLeftovers(
   stored: readonly StoredSnapshot[],
   dataId: string,
 ): readonly string[] {
-  const own = leftoversIn(stored).filter((one) => identityOf(one) === dataId);
-  const oldestRetained = own
-    .filter((one) => hasTag(one, snapshotTags.firstPass))
-    .at(-inconsistentRetained);
-  return own.filter(({ at }) => at < (oldestRetained?.at ?? 0)).map(({ id }) => id);
+  const leftovers = leftoversIn(stored).filter((one) => identityOf(one) === dataId);
+  const firstPasses = leftovers.filter((one) => hasTag(one, snapshotTags.firstPass));
+  // The newest first passes stay, and so does everything after the oldest of them.
+  const retainedSince = firstPasses.at(-inconsistentRetained)?.at ?? 0;
+  return leftovers.filter(({ at }) => at < retainedSince).map(({ id }) => id);
 }
 
 /**
@@ -148,12 +154,12 @@ export function nextHistory(
   terms: BackupTerms | undefined,
 ): { readonly tags: readonly string[]; readonly previous: Snapshot | undefined } {
   const continuing = (history: string) => {
-    const own = snapshots.filter((one) => one.history === history);
-    // claims are repeated, because the snapshot that made them first will expire
-    const claims = new Set(own.map(identityOf).filter((id) => id !== dataId));
+    const inHistory = snapshots.filter((one) => one.history === history);
+    // Every snapshot repeats the claims, because the snapshot that made them first will expire.
+    const claims = new Set(inHistory.map(identityOf).filter((id) => id !== dataId));
     return {
       tags: [`data=${dataId}`, ...[...claims].map((id) => claimPrefix + id)],
-      previous: own.at(-1),
+      previous: inHistory.at(-1),
     };
   };
   const newest = snapshots.at(-1);
@@ -199,7 +205,7 @@ function retained(snapshots: readonly Snapshot[], keep: readonly string[]): read
  * Returns the snapshot's retention group. Groups are retained separately, so that snapshots of an emptied volume, and dumps (which cannot
  * replace its files), never push out restorable snapshots.
  */
-function kindOf(snapshot: Snapshot): string {
+function retentionGroupOf(snapshot: Snapshot): string {
   if (hasTag(snapshot, snapshotTags.empty)) return 'empty';
   return tagOf(snapshot, 'method') === 'dump' ? 'dump' : 'files';
 }
@@ -217,26 +223,28 @@ export function expiredSnapshots(
   const all = completeSnapshots(stored);
   const latest = all.find((one) => tagOf(one, 'run') === run);
   if (latest === undefined) return [];
-  const own = all.filter(({ history }) => history === latest.history);
-  const groups = [...Map.groupBy(own, kindOf).values()];
+  const inHistory = all.filter(({ history }) => history === latest.history);
+  const groups = [...Map.groupBy(inHistory, retentionGroupOf).values()];
   const retainedSnapshots = [
     latest,
-    ...own.filter(({ id }) => id === verified),
+    ...inHistory.filter(({ id }) => id === verified),
     ...groups.flatMap((group) => retained(group, keep)),
   ];
-  const needed = new Set(
-    [...retainedSnapshots, firstPassOf(stored, latest) ?? latest].map(({ id }) => id),
-  );
-  const byId = new Map(stored.map((one) => [one.id, one]));
+  const neededIds = new Set(retainedSnapshots.map(({ id }) => id));
+  const firstPass = firstPassOf(stored, latest);
+  if (firstPass) neededIds.add(firstPass.id);
   // A retained snapshot without its own tag `complete` needs its receipt, or it would count as the leftover of a failed run.
-  for (const { id, parts } of retainedSnapshots)
-    if (!hasTag(byId.get(id) ?? latest, snapshotTags.complete))
-      for (const part of parts)
-        if (hasTag(byId.get(part) ?? latest, snapshotTags.receipt)) needed.add(part);
+  const byId = new Map(stored.map((one) => [one.id, one]));
+  const isStoredWithTag = (id: string, tag: string): boolean => hasTag(byId.get(id) ?? latest, tag);
+  for (const { id, parts } of retainedSnapshots) {
+    if (isStoredWithTag(id, snapshotTags.complete)) continue;
+    for (const part of parts) if (isStoredWithTag(part, snapshotTags.receipt)) neededIds.add(part);
+  }
   const identities = [latest.history, ...claimsOf(latest)];
-  const isOwn = (one: StoredSnapshot): boolean =>
+  const belongsToHistory = (one: StoredSnapshot): boolean =>
     hasTag(one, 'run') && identities.includes(identityOf(one));
-  return stored.filter((one) => isOwn(one) && !needed.has(one.id)).map(({ id }) => id);
+  const expired = stored.filter((one) => belongsToHistory(one) && !neededIds.has(one.id));
+  return expired.map(({ id }) => id);
 }
 
 /**
@@ -265,8 +273,8 @@ export function restorable<T extends { readonly history: string; readonly method
   dataId: string | undefined,
 ): readonly T[] {
   const files = snapshots.filter(({ method }) => method !== 'dump');
-  const own = files.filter(({ history }) => history === dataId);
-  return own.length > 0 ? own : files;
+  const inHistory = files.filter(({ history }) => history === dataId);
+  return inHistory.length > 0 ? inHistory : files;
 }
 
 /** Returns the ID of a backup run. All runs with the same volumes share its prefix. */

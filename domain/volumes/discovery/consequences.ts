@@ -60,12 +60,14 @@ function warningsFrom(find: () => readonly Notice[]): WithWarnings {
  */
 function writerNotices(view: View, nodeId: string): readonly Notice[] {
   const node = view.node(nodeId);
-  const held = (node ? soleWritersOn(view, node) : []).filter((task) => writerWaitOf(view, task));
-  if (held.length === 0) return [];
+  const writers = node ? soleWritersOn(view, node) : [];
+  const awaitedWriters = writers.filter((task) => writerWaitOf(view, task));
+  if (awaitedWriters.length === 0) return [];
+  const serviceNames = [...new Set(awaitedWriters.map(({ serviceName }) => serviceName))];
   return [
     {
       name: `node ${hostOfNode(view, nodeId)}`,
-      what: `may still run ${listed([...new Set(held.map(({ serviceName }) => serviceName))], warningsMax)}, whose replacements write to the same storage`,
+      what: `may still run ${listed(serviceNames, warningsMax)}, whose replacements write to the same storage`,
       remedy: 'stop all service containers on that node now',
     },
   ];
@@ -138,7 +140,8 @@ export const serviceRemovalWarnings = (view: View, service: Service): WithWarnin
 /** Reports whether the volume's data would be lost with this node. If it has no live copy, a leftover copy may be the last one. */
 function dependsOn(home: Home, nodeId: string): boolean {
   const live = copiesIn(home, 'live');
-  const copies = live.length > 0 || home.isReleased ? live : home.copies.filter(holdsData);
+  const leftoversMatter = live.length === 0 && !home.isReleased;
+  const copies = leftoversMatter ? home.copies.filter(holdsData) : live;
   return !home.isShared && copies.some((copy) => copy.nodeId === nodeId);
 }
 
@@ -157,18 +160,17 @@ export function nodeLossNote(view: View, nodeId: string): string {
   const volumes = homes.map((home) => `${home.id} (${protectionOf(view, home, nodeId)})`);
   const jobs = jobsOf(view, homes);
   const stopped = jobs.length > 0 ? `, and ${nounWithNames('backup job', jobs)} could not run` : '';
-  const [move, restore] = [
-    `"natswarm volume move --from ${shellWord(host)}"`,
-    '"natswarm volume restore VOLUME --to NODE"',
-  ];
+  return `Without node ${host}, the swarm would lose ${nounWithNames('volume', volumes)}${stopped}. ${nodeLossRemedy(view, nodeId, host)}.`;
+}
+
+/** Returns how to save a node's volumes: by moving them if the node is up, and otherwise also by restoring them. */
+function nodeLossRemedy(view: View, nodeId: string, host: string): string {
+  const move = `"natswarm volume move --from ${shellWord(host)}"`;
+  const restore = '"natswarm volume restore VOLUME --to NODE"';
   const refill = refillNote(view, nodeId);
-  const ifLost = refill
-    ? `. ${refill} Then restore any other volumes with ${restore}`
-    : `, or run ${restore}`;
-  const remedy = isNodeUp(view, nodeId)
-    ? `Run ${move} first`
-    : `Bring the node back and run ${move}${ifLost}`;
-  return `Without node ${host}, the swarm would lose ${nounWithNames('volume', volumes)}${stopped}. ${remedy}.`;
+  if (isNodeUp(view, nodeId)) return `Run ${move} first`;
+  if (!refill) return `Bring the node back and run ${move}, or run ${restore}`;
+  return `Bring the node back and run ${move}. ${refill} Then restore any other volumes with ${restore}`;
 }
 
 /** Returns a sentence about a lost node's volumes that should be released instead of restored; undefined if it has none. */

@@ -103,10 +103,11 @@ export function checkDirectoriesOf(
         const fate = fateOf(reports, home, copy);
         if (fate === 'replaced' && written.includes(home.id))
           warnings.add(replacedText(view, home, copy));
-        if (fate === 'missing' && isRequired(view, slot, claim, copy))
-          (replacesTaskOn(view, service, copy.nodeId) ? refusals : warnings).add(
-            missingText(view, service, home, copy),
-          );
+        if (fate !== 'missing' || !isRequired(view, slot, claim, copy)) continue;
+        const wouldStopTask = replacesTaskOn(view, service, copy.nodeId);
+        const text = missingText(view, service, home, copy);
+        if (wouldStopTask) refusals.add(text);
+        else warnings.add(text);
       }
     }
   }
@@ -129,8 +130,11 @@ function replacesTaskOn(view: View, service: Service, nodeId: string): boolean {
     .some((task) => check.isDirty(task, view.node(nodeId)));
 }
 
-const restoreAdvice = ({ id, lastBackupAt }: Home, flags = ''): string =>
-  `put the data back${lastBackupAt === undefined ? '' : `, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeDisplayName(id))}${flags}"`}`;
+/** Returns the advice to put the data back. If the directory has a backup, it includes the restore command with these flags. */
+function restoreAdvice({ id, lastBackupAt }: Home, flags = ''): string {
+  if (lastBackupAt === undefined) return 'put the data back';
+  return `put the data back, or restore the backup of ${utcTime(lastBackupAt)} with "natswarm volume restore ${shellWord(volumeDisplayName(id))}${flags}"`;
+}
 
 /**
  * Returns the warning about a replaced directory. The new directory has files, so the advice omits `--overwrite`: without it, the restore
@@ -181,7 +185,7 @@ export const changedMountText = (
  * Returns the mounts whose source a rollback changes, each with its service and the nodes of its tasks.
  * @param view has the services before their rollback
  */
-function changesOf(view: View, restored: readonly Service[]) {
+function rollbackMountChanges(view: View, restored: readonly Service[]) {
   return restored.flatMap((service) => {
     const present = view.serviceByName(service.spec.Name) ?? service;
     const nodeIds = new Set(
@@ -199,26 +203,39 @@ function changesOf(view: View, restored: readonly Service[]) {
   });
 }
 
-/**
- * Returns the bind mount sources that the next tasks need, for services that a deploy has pinned to a node because of those mounts.
- * `isCreated` means that the node would create a missing source as an empty directory, so that the task could start.
- */
-function neededSources(view: View, restored: readonly Service[]) {
+/** A path on the node that a service's bind mount needs. */
+interface BindSource {
+  readonly path: string;
+  /** If the path is missing, the node creates it as an empty directory, so the task can still start. */
+  readonly isCreated: boolean;
+}
+
+/** Returns the sources to check among the bind mounts for which a deploy has pinned the service to a node. */
+function pinningSourcesOf(service: Service): readonly BindSource[] {
+  return mountsOf(service).flatMap((mount) => {
+    const { Source = '', ReadOnly } = mount;
+    if (!pinningPaths(service).includes(Source)) return [];
+    const directory = directoryOfMount(directoriesIn(service.spec.Labels), mount);
+    const isTracked = directory !== undefined && directory.method !== 'none';
+    if (!isTracked) return { path: cleanPath(Source), isCreated: false };
+    // The node creates a missing tracked directory. A task can fill a writable one, so only a read-only one is worth a warning.
+    return ReadOnly ? { path: directory.path, isCreated: true } : [];
+  });
+}
+
+/** Returns the bind mount sources that a rollback needs on each node where it replaces a task. `name` is the service's name. */
+function neededSources(
+  view: View,
+  restored: readonly Service[],
+): readonly (BindSource & NodePath & { readonly name: string })[] {
   return restored.flatMap((service) => {
-    const { Labels, TaskTemplate } = service.spec;
-    const paths = mountsOf(service).flatMap((mount) => {
-      const { Source = '', ReadOnly } = mount;
-      if (!pinningPaths(service).includes(Source)) return [];
-      const listed = directoryOfMount(directoriesIn(Labels), mount);
-      if (listed === undefined || listed.method === 'none')
-        return { path: cleanPath(Source), isCreated: false };
-      // The node creates a missing tracked directory. A task can fill a writable one, so only a read-only one is worth a warning.
-      return ReadOnly ? { path: listed.path, isCreated: true } : [];
-    });
+    const { Name: name, TaskTemplate } = service.spec;
+    const sources = pinningSourcesOf(service);
     const constraints = parseConstraints(TaskTemplate.Placement?.Constraints ?? []);
-    return [...view.list('node')]
-      .filter((node) => nodeMatches(constraints, node) && replacesTaskOn(view, service, node.id))
-      .flatMap(({ id }) => paths.map((one) => ({ ...one, nodeId: id, name: service.spec.Name })));
+    const nodes = [...view.list('node')].filter(
+      (node) => nodeMatches(constraints, node) && replacesTaskOn(view, service, node.id),
+    );
+    return nodes.flatMap(({ id }) => sources.map((source) => ({ ...source, nodeId: id, name })));
   });
 }
 
@@ -260,7 +277,7 @@ export const rollbackPaths = (view: View, restored: readonly Service[]): readonl
     restored.flatMap((one) => directoryNamesOf(one.spec.Labels, mountsOf(one))),
   ),
   ...neededSources(view, restored),
-  ...changesOf(view, restored).flatMap(({ from, to, nodeIds }) =>
+  ...rollbackMountChanges(view, restored).flatMap(({ from, to, nodeIds }) =>
     nodeIds.flatMap((nodeId) => [from, to].map((path) => ({ nodeId, path }))),
   ),
 ];
@@ -271,9 +288,11 @@ export function rollbackMountWarnings(
   restored: readonly Service[],
   reports: PathReports,
 ): readonly string[] {
-  const real = (nodeId: string, path: string): string =>
+  const realPathOn = (nodeId: string, path: string): string =>
     reportOn(reports, nodeId, path)?.realPath ?? path;
-  return changesOf(view, restored)
-    .filter(({ from, to, nodeIds }) => !nodeIds.some((id) => real(id, from) === real(id, to)))
-    .map((change) => changedMountText(change.service.spec.Name, change));
+  return rollbackMountChanges(view, restored).flatMap((change) => {
+    const { from, to, nodeIds, service } = change;
+    const isSameDirectory = nodeIds.some((id) => realPathOn(id, from) === realPathOn(id, to));
+    return isSameDirectory ? [] : changedMountText(service.spec.Name, change);
+  });
 }

@@ -27,51 +27,55 @@ export function forecastPlacement(
   const apply = (changes: readonly Change[]): unknown =>
     store.apply({ index: store.index + 1, at: now, changes });
   // Each service gets its new spec and loses its tasks, so that all of its replicas are placed afresh.
-  const ids = specs.map((given) => {
+  const serviceIds: string[] = [];
+  for (const given of specs) {
     const { id = given.Name, specVersion = 0 } = store.serviceByName(given.Name) ?? {};
-    apply(
-      [...store.tasksOfService(id)].map((task) => ({ op: 'delete', kind: 'task', id: task.id })),
-    );
-    apply([
-      {
-        op: 'put',
-        kind: 'service',
-        object: { id, spec: startingAtOnce(given), specVersion: specVersion + 1 },
-      },
-    ]);
-    return id;
-  });
-  let count = 0;
-  for (const id of ids)
-    apply(planService(store, id, { now, newId: () => `planned${++count}` }).changes);
-  const tasks = (): readonly Task[] => ids.flatMap((id) => [...store.tasksOfService(id)]);
+    const oldTasks = [...store.tasksOfService(id)];
+    apply(oldTasks.map((task) => ({ op: 'delete', kind: 'task', id: task.id })));
+    const service = { id, spec: startingAtOnce(given), specVersion: specVersion + 1 };
+    apply([{ op: 'put', kind: 'service', object: service }]);
+    serviceIds.push(id);
+  }
+  let taskCount = 0;
+  for (const id of serviceIds)
+    apply(planService(store, id, { now, newId: () => `planned${++taskCount}` }).changes);
+  const tasks = (): readonly Task[] => serviceIds.flatMap((id) => [...store.tasksOfService(id)]);
   // The scheduler needs to know which nodes already have the volumes, so that is recorded from the nodes' volume lists first.
   apply(surveyed(store, surveyDue(store, tasks()), inventories, now));
   apply(new Scheduler(store).pass(store, { now }).changes);
-  return tasks().flatMap((task) => {
-    const names = localClaimsOf(store, task).flatMap(({ name }) => (isDirectory(name) ? [] : name));
-    const deleted = names.filter((name) => store.get('home', name)?.wasDeleted);
-    const isKnown = (name: string): boolean =>
-      !deleted.includes(name) && task.localVolumes?.some((one) => one.name === name) === true;
-    const volumes = names.map((name) => `${isKnown(name) ? 'existing' : 'new'} volume ${name}`);
-    const created = names.filter((name) => !isKnown(name));
-    const binds = (task.spec.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source = '' }) =>
-      Type === 'bind' ? Source : [],
-    );
-    const reason = task.status.err ?? [...volumes, ...binds].join(', ');
-    // Leave out a task without volumes and bind mounts, and one that has neither a node nor an error that explains why.
-    if (volumes.length + binds.length === 0 || task.nodeId + (task.status.err ?? '') === '')
-      return [];
-    return {
-      task: slotNameOf(task),
-      reason,
-      ...(task.nodeId !== '' && {
-        node: hostOfNode(store, task.nodeId),
-        ...(created.length > 0 && { created }),
-        ...(deleted.length > 0 && { deleted }),
-      }),
-    };
-  });
+  return tasks().flatMap((task) => forecastOfTask(store, task) ?? []);
+}
+
+/**
+ * Describes where a task was placed, and which data it would find there. Returns undefined for a task without volumes and bind mounts,
+ * and for one that has neither a node nor an error that explains why.
+ */
+function forecastOfTask(view: View, task: Task): PlacementForecast[number] | undefined {
+  const volumes = localClaimsOf(view, task)
+    .map(({ name }) => name)
+    .filter((name) => !isDirectory(name));
+  const bindSources = (task.spec.ContainerSpec.Mounts ?? [])
+    .filter(({ Type }) => Type === 'bind')
+    .map(({ Source = '' }) => Source);
+  if (volumes.length === 0 && bindSources.length === 0) return undefined;
+  const hasNode = task.nodeId !== '';
+  if (!hasNode && !task.status.err) return undefined;
+
+  const deleted = volumes.filter((name) => view.get('home', name)?.wasDeleted);
+  const exists = (name: string): boolean =>
+    !deleted.includes(name) && task.localVolumes?.some((one) => one.name === name) === true;
+  const volumeTexts = volumes.map((name) => `${exists(name) ? 'existing' : 'new'} volume ${name}`);
+  const reason = task.status.err ?? [...volumeTexts, ...bindSources].join(', ');
+  if (!hasNode) return { task: slotNameOf(task), reason };
+
+  const created = volumes.filter((name) => !exists(name));
+  return {
+    task: slotNameOf(task),
+    reason,
+    node: hostOfNode(view, task.nodeId),
+    ...(created.length > 0 && { created }),
+    ...(deleted.length > 0 && { deleted }),
+  };
 }
 
 /**
@@ -83,9 +87,9 @@ function startingAtOnce(spec: ServiceSpec): ServiceSpec {
   const {
     [sidecarLabel]: _owner,
     [engineLabels.volumesFrom]: _sources,
-    ...own
+    ...containerLabels
   } = spec.TaskTemplate.ContainerSpec.Labels ?? {};
-  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Labels: own };
+  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Labels: containerLabels };
   const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: [] };
   return {
     ...spec,

@@ -112,15 +112,17 @@ function nextPaths(
   storageOf: StorageReports,
 ): readonly HostPath[] {
   const service = view.serviceByName(name);
+  // Once a record's service and node are both gone, nobody waits for its files.
+  const isStillNeeded = ({ nodeId }: HostPath): boolean =>
+    view.node(nodeId) !== undefined || service !== undefined;
+  const reclaimedIfActive = (record: HostPath): HostPath => {
+    const isActive = view.node(record.nodeId)?.spec.Availability === 'active';
+    return isActive ? compact({ ...record, isAbandoned: undefined }) : record;
+  };
   let records = recordedFor(view, name)
-    // once the service and the node are both gone, nobody waits for the files
-    .filter(({ nodeId }) => view.node(nodeId) ?? service)
-    .flatMap((one) => afterFirstTask(view, one))
-    .map((one) =>
-      view.node(one.nodeId)?.spec.Availability === 'active'
-        ? compact({ ...one, isAbandoned: undefined })
-        : one,
-    );
+    .filter(isStillNeeded)
+    .flatMap((record) => afterFirstTask(view, record))
+    .map(reclaimedIfActive);
   const isTracked = (Source: string): boolean =>
     directoryNamesOf(service?.spec.Labels, [{ Type: 'bind', Source }]).length > 0;
   const storageFor = (task: Task, path: string): PathStorage => {
@@ -132,7 +134,10 @@ function nextPaths(
   return bounded(records, uses);
 }
 
-/** Drops a record whose first task could not start. A task that is deleted may have started. */
+/**
+ * Follows the task for which the record was made (rule 1). The record is dropped if that task could not start, and stays provisional
+ * while it is starting. Otherwise it becomes permanent, even if the task was deleted, because it may have started before that.
+ */
 function afterFirstTask(view: View, record: HostPath): readonly HostPath[] {
   const task = view.task(record.firstTask ?? '');
   if (task && endedUnstarted(task)) return [];
@@ -149,10 +154,12 @@ function withUse(
 ): HostPath[] {
   const { id, slot, nodeId } = task;
   const isSame = (one: HostPath): boolean => one.slot === slot && one.path === path;
-  const isSuperseded = (one: HostPath): boolean =>
-    one.nodeId === nodeId
-      ? isSame(one) && storage === 'other'
-      : one.slot === slot && overlaps(one.path, path);
+  const isSuperseded = (one: HostPath): boolean => {
+    // On this node, the path has turned out not to be on a local disk, or is now tracked like a volume.
+    if (one.nodeId === nodeId) return isSame(one) && storage === 'other';
+    // The replica has left the other node, and now writes these files here.
+    return one.slot === slot && overlaps(one.path, path);
+  };
   const remaining = records.filter((one) => !isSuperseded(one));
   if (storage !== 'local' || remaining.some(isSame)) return remaining;
   // The record names a task that has not started yet, so that it can be dropped if the start fails. All managers must support that.

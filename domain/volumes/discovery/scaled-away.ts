@@ -9,6 +9,7 @@ import { homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
 import {
+  type Claimant,
   claimantsOf,
   ownClaimsOf,
   serviceOfUser,
@@ -20,6 +21,7 @@ import { overlaps, writtenPathsOf } from '../../orchestration/volume-placement/h
 import { hasInterchangeableReplicas } from '../../orchestration/volume-placement/interchangeable.ts';
 import { withScaledAway } from '../../orchestration/volume-placement/lifecycle.ts';
 
+/** Reports whether a scale-down has removed this replica (slot), and the service's other replicas can take its place. */
 function isScaledAway(view: View, service: Service | undefined, slot: number): boolean {
   if (service === undefined || slot <= Math.max(1, replicasOf(service))) return false;
   const hasTask = [...view.tasksOfService(service.id)].some(
@@ -30,14 +32,23 @@ function isScaledAway(view: View, service: Service | undefined, slot: number): b
 
 /** Returns the changes by which scaled-away replicas no longer wait for their volumes and bind mounts on a node that is being removed. */
 export function unpinScaledAway(view: View, nodeId: string): readonly Change[] {
-  const volumes = [...view.list('home')].flatMap((home) => {
+  return [...unpinVolumes(view, nodeId), ...unpinHostPaths(view, nodeId)];
+}
+
+/** Marks the scaled-away replicas among the `users` of each volume's copy on the node. A `home` is a volume's record. */
+function unpinVolumes(view: View, nodeId: string): readonly Change[] {
+  return [...view.list('home')].flatMap((home) => {
     const copy = isDirectory(home.id) ? undefined : copyOn(home, nodeId);
     const users = copy?.users.filter((user) =>
       isScaledAway(view, serviceOfUser(view, user), slotOfUser(user)),
     );
     return copy && users?.length ? putHome(withScaledAway(home, copy, users)) : [];
   });
-  const paths = [...view.list('hostPaths')].flatMap(({ id, paths: before }) => {
+}
+
+/** Marks the bind-mounted paths that scaled-away replicas have on the node as abandoned. A record's ID is its service's name. */
+function unpinHostPaths(view: View, nodeId: string): readonly Change[] {
+  return [...view.list('hostPaths')].flatMap(({ id, paths: before }) => {
     const after = before.map((one) =>
       one.nodeId === nodeId && isScaledAway(view, view.serviceByName(id), one.slot)
         ? { ...one, isAbandoned: true as const }
@@ -46,28 +57,45 @@ export function unpinScaledAway(view: View, nodeId: string): readonly Change[] {
     const isChanged = after.some((one, i) => one !== before[i]);
     return isChanged ? patchOf('hostPaths', id, { paths: after }) : [];
   });
-  return [...volumes, ...paths];
 }
 
 /** Warns of the replicas that a scale starts without the data that they had. */
 export function freshStartWarnings(view: View, service: Omit<Service, 'meta'>): readonly string[] {
   const { Name } = service.spec;
-  const { paths = [] } = view.get('hostPaths', Name) ?? {};
-  const warning = (slot: number, data: string, hostname: string): string =>
-    `${Name}.${slot} starts without its earlier data: ${data} was on node ${hostname}, which was removed`;
-  return claimantsOf(service)
-    .slice(1)
-    .flatMap((slot) => [
-      ...ownClaimsOf(view, slot)
-        .filter(({ isPinned }) => !isPinned)
-        .flatMap(({ name, user }) =>
-          homesOf(view.get('home', name))
-            .filter(({ users, scaledAway }) => users.includes(user) && scaledAway?.includes(user))
-            .map(({ hostname }) => warning(slot.slot, `volume ${name}`, hostname)),
-        ),
-      ...paths
-        .filter((one) => one.slot === slot.slot && one.isAbandoned && !view.node(one.nodeId))
-        .filter((one) => writtenPathsOf(slot).some(({ path }) => overlaps(path, one.path)))
-        .map(({ path, hostname }) => warning(slot.slot, path, hostname)),
-    ]);
+  const laterReplicas = claimantsOf(service).slice(1);
+  return laterReplicas.flatMap((replica) =>
+    [...abandonedVolumes(view, replica), ...abandonedPaths(view, Name, replica)].map(
+      ({ name, hostname }) =>
+        `${Name}.${replica.slot} starts without its earlier data: ${name} was on node ${hostname}, which was removed`,
+    ),
+  );
+}
+
+/** A volume or path that a replica had on a removed node. */
+interface AbandonedData {
+  readonly name: string;
+  readonly hostname: string;
+}
+
+/** Returns the volumes that the replica no longer waits for, because it was scaled away when their node was removed. */
+function abandonedVolumes(view: View, replica: Claimant): readonly AbandonedData[] {
+  const unpinnedClaims = ownClaimsOf(view, replica).filter(({ isPinned }) => !isPinned);
+  return unpinnedClaims.flatMap(({ name, user }) =>
+    homesOf(view.get('home', name))
+      .filter(({ users, scaledAway }) => users.includes(user) && scaledAway?.includes(user))
+      .map(({ hostname }) => ({ name: `volume ${name}`, hostname })),
+  );
+}
+
+/** Returns the replica's abandoned paths on removed nodes, as far as it still mounts them. */
+function abandonedPaths(
+  view: View,
+  serviceName: string,
+  replica: Claimant,
+): readonly AbandonedData[] {
+  const { paths = [] } = view.get('hostPaths', serviceName) ?? {};
+  return paths
+    .filter((one) => one.slot === replica.slot && one.isAbandoned && !view.node(one.nodeId))
+    .filter((one) => writtenPathsOf(replica).some(({ path }) => overlaps(path, one.path)))
+    .map(({ path, hostname }) => ({ name: path, hostname }));
 }

@@ -96,17 +96,19 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
     const backup = backupPlanOf(task.spec);
     const runsEverywhere = isGlobal(service) && !isJob(service);
     if (runsEverywhere && isLiveOnNode(task) && lacksSourceVolume(view, task)) stopped.push(task);
-    if (volumePolicyOf(view, service) === 'any') noteUntracked(homes, task);
-    else if (backup === undefined) {
-      if (newest.get(userNameOf(view, task)) === task) adopt(view, homes, task);
-      if (hasStarted(task)) confirm(view, homes, task, now);
-    } else if (stopsUsers(task))
-      stopped.push(
-        ...tasksUsing(view, backup.volume, task.nodeId).filter(({ spec }) => !backupPlanOf(spec)),
-      );
-    else if (isTerminal(task.status.state))
-      for (const home of backup.volumes.flatMap(({ name }) => homes.get(name) ?? []))
-        homes.set(backupEnded(view, home, task));
+    if (volumePolicyOf(view, service) === 'any') {
+      noteUntracked(homes, task);
+    } else if (backup === undefined) {
+      const isNewestOfReplica = newest.get(userNameOf(view, task)) === task;
+      if (isNewestOfReplica) recordHomes(view, homes, task);
+      if (hasStarted(task)) confirmHomes(view, homes, task, now);
+    } else if (stopsUsers(task)) {
+      const users = tasksUsing(view, backup.volume, task.nodeId);
+      stopped.push(...users.filter(({ spec }) => !backupPlanOf(spec)));
+    } else if (isTerminal(task.status.state)) {
+      const backedUp = backup.volumes.flatMap(({ name }) => homes.get(name) ?? []);
+      for (const home of backedUp) homes.set(backupEnded(view, home, task));
+    }
   }
   for (const { id } of view.where('home', 'stage', 'new')) followFirstTasks(view, homes, id);
   return [...homes.changes(), ...evictions(stopped)];
@@ -150,7 +152,7 @@ const hasSlotRun = (view: View, { serviceId, slot }: Task): boolean =>
  * Records the task's volumes as homes on its node. A node reports only the paths of anonymous volumes, not their names, so it cannot claim
  * another slot's volume.
  */
-function adopt(view: View, homes: HomeDrafts, task: Task): void {
+function recordHomes(view: View, homes: HomeDrafts, task: Task): void {
   const anonymousOf = `${task.serviceId}.${task.slot}`;
   const capacity =
     limits.anonymousVolumesMax - [...view.where('home', 'anonymousOf', anonymousOf)].length;
@@ -170,20 +172,16 @@ function adopt(view: View, homes: HomeDrafts, task: Task): void {
 }
 
 /** Records that the task has started on its volumes, which proves that they exist. */
-function confirm(view: View, homes: HomeDrafts, task: Task, now: number): void {
+function confirmHomes(view: View, homes: HomeDrafts, task: Task, now: number): void {
   for (const { name } of ownClaimsOf(view, task)) {
     if (hasUnnamedVolume(task, name)) continue;
     const home = homes.get(name);
     const copy = copyOn(home, task.nodeId);
-    // A copy is confirmed again for a service that was created after its last confirmation. Only tasks that should still run count,
-    // because those from before a `natswarm volume release` prove nothing about the new copy.
-    if (
-      home &&
-      copy?.state === 'live' &&
-      (copy.confirmedAt ?? -1) < userSince(view, task.serviceId) &&
-      isWanted(task.desired)
-    )
-      homes.set(confirmed(home, copy, now));
+    if (!home || copy?.state !== 'live') continue;
+    // A copy is confirmed again for a service that was created after its last confirmation.
+    const needsConfirmation = (copy.confirmedAt ?? -1) < userSince(view, task.serviceId);
+    // Only a task that should still run counts. One from before a `natswarm volume release` proves nothing about the new copy.
+    if (needsConfirmation && isWanted(task.desired)) homes.set(confirmed(home, copy, now));
   }
 }
 
@@ -197,7 +195,9 @@ export function surveyDue(
   for (const task of tasks.filter(isWaiting))
     for (const name of volumesForPlacement(view, task)) {
       const home = view.get('home', name);
-      if (home ? homesOf(home).length > 0 : view.count('home') >= limits.volumeHomesMax) continue;
+      if (home && homesOf(home).length > 0) continue;
+      const exceedsRecordLimit = !home && view.count('home') >= limits.volumeHomesMax;
+      if (exceedsRecordLimit) continue;
       names.add(name);
       isUrgent ||= needsSurvey(home, task);
     }
@@ -232,33 +232,61 @@ export function surveyed(
   reportsOn?: (home: Home) => Reports,
 ): readonly Change[] {
   const homes = new HomeDrafts(view);
-  const nodes = [...inventories.keys()];
   for (const id of names) {
-    let home: Home = homes.get(id) ?? { id, copies: [] };
-    if (homesOf(home).length > 0) continue;
-    for (const [nodeId, volumes] of inventories) {
-      const copy = copyOn(home, nodeId);
-      if (copy?.state === 'found' && volumes?.has(id) === false) home = forgotten(home, copy);
-      if (copy || !volumes?.has(id) || nodeId === home.transfer?.to) continue;
-      const found = newCopy(view, nodeId, 'found');
-      const { mark } = reportsOn?.(home)(found) ?? {};
-      home = discovered(
-        home,
-        isUnknownMove(mark, lastMoveOf(home)) ? { ...found, mark } : found,
-        at,
-      );
-    }
-    const holders = nodes.filter((nodeId) => inventories.get(nodeId)?.has(id));
+    const before: Home = homes.get(id) ?? { id, copies: [] };
+    if (homesOf(before).length > 0) continue;
+    const home = withFoundCopies(view, before, inventories, at, reportsOn);
     // Nodes that did not respond may have the data. That no longer matters once a user has accepted an empty start (`isReleased`).
-    const silent = home.isReleased ? [] : nodes.filter((nodeId) => !inventories.get(nodeId));
-    // A volume is shared if every node that has the volume mounts it from network storage or a plugin. A volume that is not shared yet
-    // becomes shared only if all nodes have responded.
-    const mayBeShared = holders.length > 0 && (home.isShared || silent.length === 0);
+    const silent = home.isReleased ? [] : silentNodesIn(inventories);
     homes.set({
       ...home,
-      isShared: mayBeShared && holders.every((nodeId) => inventories.get(nodeId)?.get(id)),
+      isShared: isOnSharedStorage(home, inventories, silent),
       survey: { at: isUrgent ? at : (home.survey?.at ?? at), silent },
     });
   }
   return homes.changes();
+}
+
+const silentNodesIn = (inventories: Inventories): readonly string[] =>
+  [...inventories.keys()].filter((nodeId) => !inventories.get(nodeId));
+
+/** Adds a `found` copy for each node that newly reports the volume, and forgets the `found` copies that their nodes no longer have. */
+function withFoundCopies(
+  view: View,
+  before: Home,
+  inventories: Inventories,
+  at: number,
+  reportsOn: ((home: Home) => Reports) | undefined,
+): Home {
+  let home = before;
+  for (const [nodeId, volumes] of inventories) {
+    if (volumes === undefined) continue;
+    const isOnNode = volumes.has(before.id);
+    const recorded = copyOn(home, nodeId);
+    if (recorded) {
+      if (recorded.state === 'found' && !isOnNode) home = forgotten(home, recorded);
+      continue;
+    }
+    const isTransferTarget = nodeId === home.transfer?.to;
+    if (!isOnNode || isTransferTarget) continue;
+    const found = newCopy(view, nodeId, 'found');
+    // A mark on the disk says that the data was moved away from this copy. It is stored if the record does not know of that move.
+    const { mark } = reportsOn?.(home)(found) ?? {};
+    const copy = isUnknownMove(mark, lastMoveOf(home)) ? { ...found, mark } : found;
+    home = discovered(home, copy, at);
+  }
+  return home;
+}
+
+/** Reports whether every node that has the volume mounts it from network storage or a plugin. */
+function isOnSharedStorage(
+  { id, isShared: wasShared }: Home,
+  inventories: Inventories,
+  silentNodes: readonly string[],
+): boolean {
+  const holders = [...inventories.values()].filter((volumes) => volumes?.has(id));
+  if (holders.length === 0) return false;
+  // A volume that is not shared yet becomes shared only if all nodes have responded.
+  if (!wasShared && silentNodes.length > 0) return false;
+  return holders.every((volumes) => volumes?.get(id));
 }

@@ -7,8 +7,9 @@ import {
   recoveryId,
   recoveryOf,
 } from '../../model/recovery.ts';
+import type { Service } from '../../model/objects.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
-import type { VolumeHome } from '../../model/volume-home.ts';
+import type { VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
 import { withSpec } from '../../orchestration/planners/next-version.ts';
 import { sameData } from '../../common/same-data.ts';
 import { backupPlanOf, volumesSavedBy } from '../../spec/labels/backup.ts';
@@ -76,23 +77,21 @@ export const hasData = (home: VolumeHome): boolean =>
  * record of the same real directory on the same node, for example through a symbolic link, that is in use or was confirmed later.
  */
 export function successorOf(view: View, home: VolumeHome): VolumeHome | undefined {
-  const [own] = homesOf(home);
-  if (!own || !isDirectory(home.id) || presentUsers(view, home.id, own).length > 0)
-    return undefined;
-  const place = own.realPath ?? volumeDisplayName(home.id);
+  const [copy] = homesOf(home);
+  if (!copy || !isDirectory(home.id)) return undefined;
+  const isInUse = (name: string, one: VolumeCopy): boolean =>
+    presentUsers(view, name, one).length > 0;
+  if (isInUse(home.id, copy)) return undefined;
+  const realPath = copy.realPath ?? volumeDisplayName(home.id);
+  const supersedes = (name: string, candidate: VolumeCopy): boolean => {
+    if (candidate.nodeId !== copy.nodeId) return false;
+    if ((candidate.realPath ?? volumeDisplayName(name)) !== realPath) return false;
+    const isConfirmedLater = (candidate.confirmedAt ?? 0) > (copy.confirmedAt ?? 0);
+    return isInUse(name, candidate) || isConfirmedLater;
+  };
   return [...view.list('home')].find(
-    (other) =>
-      !other.isExcluded &&
-      copiesIn(other, 'live')
-        .filter(
-          ({ nodeId, realPath }) =>
-            nodeId === own.nodeId && (realPath ?? volumeDisplayName(other.id)) === place,
-        )
-        .some(
-          (copy) =>
-            presentUsers(view, other.id, copy).length > 0 ||
-            (copy.confirmedAt ?? 0) > (own.confirmedAt ?? 0),
-        ),
+    (record) =>
+      !record.isExcluded && copiesIn(record, 'live').some((one) => supersedes(record.id, one)),
   );
 }
 
@@ -128,15 +127,14 @@ function groupsOf(view: View, labels: VolumeLabels): readonly (readonly string[]
   const alike = Map.groupBy(homes, (home) => {
     const { method = 'pause', schedule = '' } = labels.of(home.id).settings;
     const { state, nodeId, isLost } = homesOf(home)[0] ?? {};
-    // a volume that is gone must not keep the others from their backup
-    return method === 'pause' && state === 'live' && !isLost ? `${nodeId} ${schedule}` : home.id;
+    // A volume that is gone gets its own job, so that it cannot prevent the backup of the others.
+    const canShareJob = method === 'pause' && state === 'live' && !isLost;
+    return canShareJob ? `${nodeId} ${schedule}` : home.id;
   });
-  return [...alike.values()].flatMap((some) =>
-    writtenTogether(
-      some.map(({ id }) => id),
-      labels.uses,
-    ),
-  );
+  return [...alike.values()].flatMap((compatibleHomes) => {
+    const names = compatibleHomes.map(({ id }) => id);
+    return writtenTogether(names, labels.uses);
+  });
 }
 
 /** Returns the spec of the managed job for a group of volumes, from their labels. The job keeps its name and its `ForceUpdate` count. */
@@ -150,10 +148,10 @@ function specOf(
   const { settings, use } = labels.of(volumes[0] ?? '');
   const { method = 'pause', schedule = defaults.schedule, command } = settings;
   const keepOf = (name: string): string => {
-    const own = labels.of(name);
-    // the removal of a stack must not shorten the retention that its labels had set
-    const previous = own.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
-    return own.settings.keep ?? previous ?? defaults.keep;
+    const volume = labels.of(name);
+    // If no service mounts the volume any more, its labels are gone, and the job keeps the retention that they had set (rule 3).
+    const previous = volume.use ? undefined : retentionIn(managedJobOf(view, name), name)?.join();
+    return volume.settings.keep ?? previous ?? defaults.keep;
   };
   // The volumes share one freeze, so the longest of their downtime limits applies. A limit of 0 means unlimited.
   const limitOf = (text: string): number => durationIn(text) || Number.MAX_VALUE;
@@ -192,53 +190,74 @@ const isRequested = ({ request }: Recovery, spec: ServiceSpec, executedAt = 0): 
 export function planRecoveryJobs(view: View, ctx: Context, nextRun: NextRun): readonly Change[] {
   const recovery = recoveryOf(view);
   if (recovery === undefined) return [];
-  // Jobs are taken out of this set as they are matched with their volumes. Those that remain are removed.
-  const surplus = new Set([...view.list('service')].filter(isManagedJob));
-  const removals = (): readonly Change[] =>
-    [...surplus].map(({ id }) => ({ op: 'delete', kind: 'service', id }));
+  const managedJobs = [...view.list('service')].filter(isManagedJob);
   // Recovery was disabled. Its jobs are removed, and the snapshots remain.
-  if (recovery.enabledAt === undefined) return removals();
+  if (recovery.enabledAt === undefined) return managedJobs.map(removalOf);
   // A drill (a trial restore beside the real swarm) writes no backups, and an unfinished restore has volumes without their data.
   if (!isRecoveryOn(view)) return [];
   const requestRemoval = recovery.request
     ? [patchOf('recovery', recoveryId, { request: undefined })]
     : [];
-  // the jobs keep their last valid secret, and the request ends so that its client sees the problem
+  // If the secret is invalid, the jobs keep their last valid one. A request still ends, so that its client sees the problem.
   if (repositoryProblem(view, recovery) !== undefined) return requestRemoval;
+
   const labels = new VolumeLabels(view, ctx.now, nextRun);
-  const changes: Change[] = [...view.list('home')]
-    .filter((home) => isExcluded(home, labels) !== (home.isExcluded === true))
-    .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
-  const names = new Set<string>();
+  const changes = exclusionChanges(view, labels);
+  // Each existing job is reused by at most one group, even if its volumes now belong to several. The remaining jobs are removed.
+  const unmatchedJobs = new Set(managedJobs);
+  const takenNames = new Set<string>();
   for (const volumes of groupsOf(view, labels)) {
-    // `surplus.delete` succeeds once per job, so a job whose volumes now belong to different groups is reused by only one group.
     const job = volumes
       .map((name) => managedJobOf(view, name))
-      .find((one) => one && surplus.delete(one));
-    const base = job?.spec ?? emptyJob(jobName(view, volumes[0] ?? '', 'backup', ctx.newId, names));
-    names.add(base.Name.toLowerCase());
+      .find((one) => one && unmatchedJobs.has(one));
+    if (job) unmatchedJobs.delete(job);
+    const base =
+      job?.spec ?? emptyJob(jobName(view, volumes[0] ?? '', 'backup', ctx.newId, takenNames));
+    takenNames.add(base.Name.toLowerCase());
     const spec = specOf(view, recovery, volumes, labels, base);
-    const isDue = isRequested(recovery, spec, job?.executedAt);
-    if (job === undefined) {
-      // `runVersion` is the spec version of the last run: 1 starts the new job at once, and 0 leaves it to its schedule.
-      const run = isDue ? { runVersion: 1, executedAt: ctx.now } : { runVersion: 0 };
-      changes.push({
-        op: 'put',
-        kind: 'service',
-        object: { id: ctx.newId(), spec, specVersion: 1, ...run },
-      });
-    } else if (isDue || !sameData(spec, job.spec))
-      changes.push(withSpec(job, isDue ? withForcedRun(spec) : spec, ctx.now));
+    changes.push(...jobChanges(recovery, job, spec, ctx));
   }
-  return [...removals(), ...changes, ...ownRuns(view, recovery, ctx.now), ...requestRemoval];
+  return [
+    ...[...unmatchedJobs].map(removalOf),
+    ...changes,
+    ...userJobRuns(view, recovery, ctx.now),
+    ...requestRemoval,
+  ];
+}
+
+const removalOf = ({ id }: Service): Change => ({ op: 'delete', kind: 'service', id });
+
+/** Returns the changes that copy each volume's exclusion label into its record, where it outlives the label (rule 3). */
+function exclusionChanges(view: View, labels: VolumeLabels): Change[] {
+  return [...view.list('home')]
+    .filter((home) => isExcluded(home, labels) !== (home.isExcluded === true))
+    .map((home) => putHome({ ...home, isExcluded: home.isExcluded ? undefined : true }));
+}
+
+/** Returns the change that creates a managed job or updates it to `spec`, and that starts it if a user has requested a backup. */
+function jobChanges(
+  recovery: Recovery,
+  job: Service | undefined,
+  spec: ServiceSpec,
+  ctx: Context,
+): readonly Change[] {
+  const mustRun = isRequested(recovery, spec, job?.executedAt);
+  if (job === undefined) {
+    // `runVersion` is the spec version of the last run: 1 starts the new job at once, and 0 leaves it to its schedule.
+    const run = mustRun ? { runVersion: 1, executedAt: ctx.now } : { runVersion: 0 };
+    const object = { id: ctx.newId(), spec, specVersion: 1, ...run };
+    return [{ op: 'put', kind: 'service', object }];
+  }
+  if (mustRun) return [withSpec(job, withForcedRun(spec), ctx.now)];
+  return sameData(spec, job.spec) ? [] : [withSpec(job, spec, ctx.now)];
 }
 
 /** Returns the changes that start the users' own scheduled backup jobs after a backup request. */
-const ownRuns = (view: View, recovery: Recovery, now: number): readonly Change[] =>
+const userJobRuns = (view: View, recovery: Recovery, now: number): readonly Change[] =>
   [...view.list('service')]
     .filter((job) => {
       const [volume = ''] = volumesSavedBy(job.spec.TaskTemplate);
-      const isOwn = !isManagedJob(job) && scheduledJobOf(view, volume) === job;
-      return isOwn && isRequested(recovery, job.spec, job.executedAt);
+      const isUserJob = !isManagedJob(job) && scheduledJobOf(view, volume) === job;
+      return isUserJob && isRequested(recovery, job.spec, job.executedAt);
     })
     .map((job) => withSpec(job, withForcedRun(job.spec), now));

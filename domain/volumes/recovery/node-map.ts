@@ -62,11 +62,11 @@ export function mapNodes(
   mappings: readonly string[],
 ): ReadonlyMap<NewServer, readonly Node[]> {
   const copies = [...view.list('home')].flatMap(homesOf);
-  const bytesOn = (some: readonly Node[]): number =>
-    copies.reduce(
-      (sum, { nodeId, bytes = 1 }) => sum + (some.some(({ id }) => id === nodeId) ? bytes : 0),
-      0,
-    );
+  // A volume whose size is unknown counts as one byte.
+  const bytesOn = (holders: readonly Node[]): number =>
+    copies
+      .filter(({ nodeId }) => holders.some(({ id }) => id === nodeId))
+      .reduce((sum, { bytes = 1 }) => sum + bytes, 0);
   const nodes = [...view.list('node')].sort(
     (a, b) =>
       Number(isManager(b)) - Number(isManager(a)) ||
@@ -85,6 +85,7 @@ export function mapNodes(
   for (const node of nodes.filter((one) => !map.has(one))) {
     const architectureMismatch = ({ cpu }: NewServer): number =>
       Number(archOf(cpu) !== archOf(node.description?.platform.architecture ?? cpu));
+    // The best server has the node's architecture, then the fewest nodes so far, and then the least data.
     const [best] = servers.toSorted(
       (a, b) =>
         architectureMismatch(a) - architectureMismatch(b) ||
@@ -112,25 +113,13 @@ function constraintsIn(view: View): readonly Constraint[] {
 function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Labels {
   const [first] = nodes;
   if (first === undefined) return {};
-  const all = Object.assign({}, ...nodes.toReversed().map(({ spec }) => spec.Labels)) as Labels;
-  const transientLabels: readonly string[] = [
-    satisfiesLabel,
-    'ssh.destination',
-    ...Object.values(rebootLabels),
-  ];
-  const own = Object.fromEntries(
-    Object.entries(all).filter(([name]) => !transientLabels.includes(name)),
-  );
-  const names = nodes
-    .map(hostOf)
-    .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())
-    .map((value) => constraintText({ key: 'node.hostname', operator: '==', value }));
+  const labels = inheritedLabels(nodes);
   // This builds the node that the server would be with these grants, so that constraints can be tested against it.
-  const standIn = (granted: readonly string[]): Node => ({
+  const serverAsNode = (grants: readonly string[]): Node => ({
     id: '',
     meta: first.meta,
     role: nodes.some(isManager) ? 'manager' : 'worker',
-    spec: { ...first.spec, Labels: { ...own, [satisfiesLabel]: granted.join() } },
+    spec: { ...first.spec, Labels: { ...labels, [satisfiesLabel]: grants.join() } },
     status: { ...first.status, addr: '' },
     ...(first.description && {
       description: {
@@ -140,19 +129,41 @@ function labelsFor(view: View, server: NewServer, nodes: readonly Node[]): Label
       },
     }),
   });
-  const met = constraintsIn(view).filter(({ matches }) => nodes.some(matches));
-  // an earlier restore has granted these, and a file that is not deployed now may rely on them
-  const inherited = nodes
-    .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
-    .filter((text) => text.includes('=='));
-  const granted = new Set([...names, ...inherited]);
+  const metByLostNodes = constraintsIn(view).filter(({ matches }) => nodes.some(matches));
+  const granted = new Set([...hostnameGrants(server, nodes), ...earlierGrants(nodes)]);
   // The `==` constraints come first, because granting `K==V` may make `K!=V` fail, which must then be granted too.
   for (const operator of ['==', '!='])
-    for (const one of met)
-      if (one.operator === operator && !one.matches(standIn([...granted])))
-        granted.add(constraintText(one));
-  return granted.size > 0 ? { ...own, [satisfiesLabel]: [...granted].join() } : own;
+    for (const constraint of metByLostNodes)
+      if (constraint.operator === operator && !constraint.matches(serverAsNode([...granted])))
+        granted.add(constraintText(constraint));
+  return granted.size > 0 ? { ...labels, [satisfiesLabel]: [...granted].join() } : labels;
 }
+
+/** Merges the lost nodes' labels, without those that described only the old server. On a conflict, the earlier node wins. */
+function inheritedLabels(nodes: readonly Node[]): Labels {
+  const merged = Object.assign({}, ...nodes.toReversed().map(({ spec }) => spec.Labels)) as Labels;
+  const transientLabels: readonly string[] = [
+    satisfiesLabel,
+    'ssh.destination',
+    ...Object.values(rebootLabels),
+  ];
+  return Object.fromEntries(
+    Object.entries(merged).filter(([name]) => !transientLabels.includes(name)),
+  );
+}
+
+/** Returns the constraint `node.hostname==NAME` for each lost node whose hostname differs from the server's. */
+const hostnameGrants = (server: NewServer, nodes: readonly Node[]): readonly string[] =>
+  nodes
+    .map(hostOf)
+    .filter((name) => name.toLowerCase() !== server.hostname.toLowerCase())
+    .map((value) => constraintText({ key: 'node.hostname', operator: '==', value }));
+
+/** Returns the `==` constraints that an earlier restore granted to the lost nodes. A later deploy may need them. */
+const earlierGrants = (nodes: readonly Node[]): readonly string[] =>
+  nodes
+    .flatMap(({ spec }) => spec.Labels[satisfiesLabel]?.split(/(?:(?<!\s)\s+)?,\s*/) ?? [])
+    .filter((text) => text.includes('=='));
 
 /** Returns the role, labels and availability of each new server. The first one is a manager, which receives the state. */
 export function restoreServers(

@@ -75,16 +75,15 @@ export function reasonFor(view: View, service: Service, mount: Mount): string | 
   if (isGlobal(service)) return 'volume of a global service';
   if (volumePolicyOf(view, service) === 'any')
     return view.get('home', Source) ? undefined : 'not tracked (natswarm.volumes=any)';
-  if (Source === '')
-    return keepsAnonymousAt(
-      { serviceLabels: service.spec.Labels, ...(isJob(service) && { run: 0 }) },
-      cleanPath(mount.Target ?? ''),
-    )
-      ? undefined
-      : 'anonymous volume, which ends with its task';
-  return stableName(Source, firstSlotOf(service))
-    ? undefined
-    : 'its name changes with the task or node';
+  if (Source === '') {
+    // Only the fields of a task that decide this are needed. The tasks of a job have a `run`.
+    const jobFields = isJob(service) ? { run: 0 } : {};
+    const task = { serviceLabels: service.spec.Labels, ...jobFields };
+    const isKept = keepsAnonymousAt(task, cleanPath(mount.Target ?? ''));
+    return isKept ? undefined : 'anonymous volume, which ends with its task';
+  }
+  if (stableName(Source, firstSlotOf(service))) return undefined;
+  return 'its name changes with the task or node';
 }
 
 /**
@@ -102,25 +101,27 @@ function gapOf(view: View, service: Service, mount: Mount): Gap | undefined {
   const [name, reason] = [gapName(service, mount), reasonFor(view, service, mount)];
   if (reason === undefined) return undefined;
   const listed = directoryOfMount(directoriesIn(Labels), mount);
-  if ((listed?.method ?? labelsOfMount(mount)[volumeBackupLabels.method]) === excluded)
+  const backupMethod = listed?.method ?? labelsOfMount(mount)[volumeBackupLabels.method];
+  if (backupMethod === excluded)
     return { name, reason: `${reason}, excluded by its label`, isExcluded: true };
   if (Type !== 'bind') return { name, reason };
   if (isSystemPath(cleanPath(Source))) return { name, reason, isExcluded: ReadOnly || undefined };
   if (volumePolicyOf(view, service) === 'any') return { name, reason };
   if (listed) return undefined;
-  if (Source.includes(',') || !isTrackable(cleanPath(Source)))
-    return { name, reason, remedy: 'give it a shorter path, without a comma' };
-  // The bind mount can be tracked. If a deploy has pinned the service for its mounts but set no label, a new deploy adds the label.
+  return { name, reason, remedy: trackingRemedy(view, service, Source) };
+}
+
+/** Explains how to have a bind-mounted directory tracked, and so backed up. */
+function trackingRemedy(view: View, service: Service, source: string): string {
+  if (source.includes(',') || !isTrackable(cleanPath(source)))
+    return 'give it a shorter path, without a comma';
+  const { Labels } = service.spec;
+  // If a deploy has pinned the service for its mounts but set no label, a new deploy adds the label.
   const isPinned = pinningPaths(service).length > 0 && Labels[directoriesLabel] === undefined;
   const redeploy = isPinned && stackOf(Labels) ? 'deploy its stack again, or ' : '';
-  const consent = awaitsConsent(view, directoryName(cleanPath(Source)))
-    ? `; then ${consentAdvice}`
-    : '';
-  return {
-    name,
-    reason,
-    remedy: `${redeploy}list it in the service's label ${directoriesLabel}${consent}`,
-  };
+  const needsConsent = awaitsConsent(view, directoryName(cleanPath(source)));
+  const consent = needsConsent ? `; then ${consentAdvice}` : '';
+  return `${redeploy}list it in the service's label ${directoriesLabel}${consent}`;
 }
 
 /** Returns the kept anonymous volumes that cannot be backed up: those of a global service, and those that still have the engine's name. */

@@ -40,22 +40,27 @@ export function verificationEnded(
   home: VolumeHome,
   result?: Omit<VerifyResult, 'id'>,
 ): readonly Change[] {
-  const { id = '' } = home.verification?.request ?? {};
-  const { last } = home.verification ?? {};
-  // a test without the check command does not refute a failed check
-  const isFailureUnrefuted =
-    last?.error &&
-    last.level === 'check' &&
-    result?.level === 'restore' &&
-    last.snapshot === result.snapshot;
-  const error = isFailureUnrefuted
-    ? last.error
-    : result?.error?.slice(0, limits.statusTextLengthMax);
-  const fields = result && {
-    last: compact({ ...(isFailureUnrefuted ? last : result), at: result.at, id, error }),
-    ...(error === undefined && { passed: result.snapshot }),
-  };
-  return [...jobRemoval(view, home), withVerification(home, { ...fields, request: undefined })];
+  const resultFields = result && fieldsAfterResult(home, result);
+  return [
+    ...jobRemoval(view, home),
+    withVerification(home, { ...resultFields, request: undefined }),
+  ];
+}
+
+/** Returns the fields that record a result: `last` is the result itself, and `passed` is the snapshot if it has passed the test. */
+function fieldsAfterResult(
+  { verification }: VolumeHome,
+  result: Omit<VerifyResult, 'id'>,
+): VolumeHome['verification'] {
+  const { id = '' } = verification?.request ?? {};
+  const previous = verification?.last;
+  // A snapshot that has failed its check command stays failed after a test that only restores it.
+  const hadFailedCheck = previous?.error && previous.level === 'check';
+  if (hadFailedCheck && result.level === 'restore' && previous.snapshot === result.snapshot)
+    return { last: compact({ ...previous, at: result.at, id }) };
+  const error = result.error?.slice(0, limits.statusTextLengthMax);
+  const last = compact({ ...result, id, error });
+  return error === undefined ? { last, passed: result.snapshot } : { last };
 }
 
 /** Returns the ID of the node that runs the volume's current verification. The job's only constraint names that node. */
@@ -86,7 +91,7 @@ export function followVerification(view: View, home: VolumeHome, now: number): r
       ...jobRemoval(view, home),
       withVerification(home, { request: compact({ ...request, jobId: undefined }) }),
     ];
-  // scheduled verifications run one at a time, so one that cannot start must fail and make way
+  // Scheduled verifications run one at a time, so one that cannot start must fail, or it would block the others.
   const isStuck = task !== undefined && isWaiting(task) && now - job.meta.createdAt > waitLimitMs;
   if (!hasEnded && !isStuck) return [];
   const { copies = [], check } = verifyPlanOf(job.spec.TaskTemplate) ?? {};

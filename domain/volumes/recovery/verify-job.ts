@@ -80,8 +80,8 @@ export function snapshotsToVerify(
   const chosen = latestTogether(
     lists.map((list, i) => {
       const { dataId } = homesOf(view.get('home', volumes[i] ?? ''))[0] ?? {};
-      const own = list.filter(({ history }) => history === dataId);
-      return own.length > 0 ? own : list;
+      const ofPresentData = list.filter(({ history }) => history === dataId);
+      return ofPresentData.length > 0 ? ofPresentData : list;
     }),
   );
   if (chosen[0] === undefined) throw new Error(`volume ${volumes[0]} has no complete backup`);
@@ -146,39 +146,44 @@ function containerFor(
   uses: VolumeUses,
 ): ContainerSpec {
   const { Labels, TaskTemplate } = service.spec;
-  const restored = plan.copies.flatMap(({ volume, scratch }) =>
+  const scratchMounts = plan.copies.flatMap(({ volume, scratch }) =>
     (uses.get(volume) ?? [])
       .filter((one) => one.service === service && one.slot.slot === slot.slot)
-      .map(
-        ({ mount: { Target = '', VolumeOptions } }): Mount => ({
-          Type: 'volume',
-          Source: scratch,
-          Target,
-          VolumeOptions: compact({ NoCopy: true, Subpath: VolumeOptions?.Subpath }),
-        }),
-      ),
+      .map(({ mount }) => scratchMountFor(mount, scratch)),
   );
-  // Of the other mounts, read-only binds and tmpfs stay, writable binds are dropped, and volumes become empty anonymous ones.
-  const others = mountsOf(service).flatMap((mount): Mount | readonly Mount[] => {
-    const { Type, Target = '', ReadOnly } = mount;
-    if (
-      restored.some(
-        (one) => one.Target === Target.replace(/(?<=.)\/$/, '') || one.Target === Target,
-      )
-    )
-      return [];
-    if (Type === 'bind') return ReadOnly ? mount : [];
-    return Type === 'tmpfs' ? mount : { Type: 'volume', Target };
-  });
-  // the job is in no stack, so it needs the secrets' full names
+  const isReplacedByScratch = ({ Target = '' }: Mount): boolean => {
+    const withoutTrailingSlash = Target.replace(/(?<=.)\/$/, '');
+    return scratchMounts.some(
+      (one) => one.Target === withoutTrailingSlash || one.Target === Target,
+    );
+  };
+  const otherMounts = mountsOf(service)
+    .filter((mount) => !isReplacedByScratch(mount))
+    .flatMap((mount) => withoutLiveData(mount) ?? []);
+  // The job is in no stack, so it must refer to the secrets by their full names.
   const variables = [...envSecretsOf(TaskTemplate.ContainerSpec, Labels)].map(
     ([variable, { name }]) => `${variable}=${name}`,
   );
   return compact({
     ...TaskTemplate.ContainerSpec,
     Labels: variables.length > 0 ? { [envSecretsLabel]: variables.join() } : {},
-    Mounts: [...restored, ...others],
+    Mounts: [...scratchMounts, ...otherMounts],
     Healthcheck: { Test: ['NONE'] },
     TTY: undefined,
   });
+}
+
+/** Returns the mount that puts the scratch volume, which holds the restored files, in the place of the service's own volume. */
+const scratchMountFor = ({ Target = '', VolumeOptions }: Mount, scratch: string): Mount => ({
+  Type: 'volume',
+  Source: scratch,
+  Target,
+  VolumeOptions: compact({ NoCopy: true, Subpath: VolumeOptions?.Subpath }),
+});
+
+/** Keeps read-only binds and tmpfs mounts, drops writable binds, and replaces volumes with empty anonymous ones. */
+function withoutLiveData(mount: Mount): Mount | undefined {
+  const { Type, Target = '', ReadOnly } = mount;
+  if (Type === 'bind') return ReadOnly ? mount : undefined;
+  return Type === 'tmpfs' ? mount : { Type: 'volume', Target };
 }

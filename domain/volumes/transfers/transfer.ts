@@ -58,17 +58,59 @@ export interface StepReport {
   readonly warning?: string;
 }
 
+/**
+ * Returns the next changes of a transfer, for one transaction. Its volumes advance together:
+ * - An obstacle for any volume fails the whole transfer.
+ * - The step `stop` waits until a move may stop the tasks. It then evicts them, and waits until they have ended.
+ * - Any other step waits until it is reported as done for every volume. Meanwhile only the progress is recorded.
+ * - Then every volume goes on to the next step. After the last step, services that are pinned to a directory follow it to the new node.
+ * @param reports the nodes' reports on the current step, by volume name
+ */
+export function advanceTransfer(
+  view: View,
+  { id, step, source, to }: VolumeTransfer,
+  reports: ReadonlyMap<string, StepReport>,
+  now: number,
+): readonly Change[] {
+  const homes = volumesOfTransfer(view, id).filter(({ transfer }) => transfer.step === step);
+  const obstacle = homes
+    .map((home) => transferObstacle(view, home) ?? recreatedSourceError(home, reports.get(home.id)))
+    .find(Boolean);
+  if (obstacle !== undefined) return transferFailed(view, id, obstacle);
+  if (step === 'stop') {
+    const reason = source.kind === 'move' ? moveObstacle(view, homes, to, now) : undefined;
+    if (reason !== undefined) return postponeStop(view, homes, reason, now);
+    const users = homes.flatMap((home) => usersOf(view, home));
+    // A task on a node that is down cannot report its end, so it is enough that it was told to stop.
+    const mustWaitFor = ({ desired, nodeId }: Task): boolean =>
+      isWanted(desired) || !isDown(view.node(nodeId));
+    if (users.some(mustWaitFor)) return evictions(users);
+  } else {
+    const isStepDone = homes.every((home) => reports.get(home.id)?.isDone);
+    if (!isStepDone) return homes.flatMap((home) => progressOf(home, reports.get(home.id), now));
+  }
+  return homes.flatMap((home) => {
+    const report = reports.get(home.id);
+    const isLastStep = step === lastStepOf(home.transfer);
+    if (!isLastStep) return [putHome(afterStep(view, home, report, now))];
+    return [
+      putHome(afterLastStep(view, home, report, now)),
+      ...pinsFollowing(view, home.id, home.transfer.to, now),
+    ];
+  });
+}
+
 /** Returns the records of all volumes in the transfer with this ID. One transfer may carry several volumes. */
 export const volumesOfTransfer = (view: View, id: string): readonly Transferred[] =>
   [...view.where('home', 'transfer', id)] as Transferred[];
 
 /** Returns the copies that the transfer supersedes. */
-const formerCopies = ({ copies, transfer: { source } }: Transferred): readonly VolumeCopy[] =>
-  copies.filter((copy) =>
-    source.kind === 'move'
-      ? copy.state === 'live' && copy.nodeId === source.from
-      : isHome(copy) || (copy.state === 'found' && !copy.volume),
-  );
+function formerCopies({ copies, transfer: { source } }: Transferred): readonly VolumeCopy[] {
+  if (source.kind === 'move')
+    return copies.filter((copy) => copy.state === 'live' && copy.nodeId === source.from);
+  // New data supersedes all homes, and the copies that a search has found, except spares, which have their own `volume` name.
+  return copies.filter((copy) => isHome(copy) || (copy.state === 'found' && !copy.volume));
+}
 
 const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =>
   source.kind === 'move' && spare !== undefined ? 'activate' : 'finish';
@@ -78,7 +120,7 @@ const lastStepOf = ({ source, spare }: VolumeTransfer): VolumeTransfer['step'] =
  * reports the result, tasks may use neither the old files nor the new ones. `to` is the ID of the target node.
  */
 export function isIrreversible(view: View, { source, step, to }: VolumeTransfer): boolean {
-  // the source of a move has the same data, so its tasks need not wait for a lost target
+  // A move can still be cancelled if its target is down, because the source has the same data.
   if (source.kind === 'move') return step === 'activate' && !isDown(view.node(to));
   return step === 'finish' && view.node(to) !== undefined;
 }
@@ -87,10 +129,9 @@ export function isIrreversible(view: View, { source, step, to }: VolumeTransfer)
 export function transferObstacle(view: View, home: Transferred): string | undefined {
   const { source, to } = home.transfer;
   if (isIrreversible(view, home.transfer)) return undefined;
-  const lost = [to, ...(source.kind === 'move' ? [source.from] : [])].find((id) =>
-    isDown(view.node(id)),
-  );
-  if (lost !== undefined) return `node ${hostOfNode(view, lost)} is down`;
+  const nodeIds = source.kind === 'move' ? [to, source.from] : [to];
+  const downNodeId = nodeIds.find((id) => isDown(view.node(id)));
+  if (downNodeId !== undefined) return `node ${hostOfNode(view, downNodeId)} is down`;
   const hasLeft =
     source.kind === 'move' &&
     (formerCopies(home).length === 0 || copyOn(home, to)?.state === 'live');
@@ -170,7 +211,7 @@ function postponeStop(
 export const transferFailed = (view: View, id: string, error: string): readonly Change[] =>
   volumesOfTransfer(view, id).map((home) => {
     const { transfer } = home;
-    // one volume of a group may have been exchanged although another has failed
+    // In the last step, this volume may already have been exchanged although another volume of the transfer has failed.
     const mayBeExchanged = transfer.step === 'activate';
     const target = copyOn(home, transfer.to) ?? newCopy(view, transfer.to, 'replaced');
     return putHome({
@@ -179,42 +220,6 @@ export const transferFailed = (view: View, id: string, error: string): readonly 
       lastTransfer: { id, error: error.slice(0, limits.statusTextLengthMax) },
     });
   });
-
-/**
- * Returns the next changes of a transfer, for one transaction. Its volumes advance together:
- * - An obstacle for any volume fails the whole transfer.
- * - The step `stop` waits until a move may stop the tasks. It then evicts them, and waits until they have ended.
- * - Any other step waits until it is reported as done for every volume. Meanwhile only the progress is recorded.
- * - Then every volume goes on to the next step. After the last step, services that are pinned to a directory follow it to the new node.
- * @param reports the nodes' reports on the current step, by volume name
- */
-export function advanceTransfer(
-  view: View,
-  { id, step, source, to }: VolumeTransfer,
-  reports: ReadonlyMap<string, StepReport>,
-  now: number,
-): readonly Change[] {
-  const homes = volumesOfTransfer(view, id).filter(({ transfer }) => transfer.step === step);
-  const obstacle = homes
-    .map((home) => transferObstacle(view, home) ?? recreatedSourceError(home, reports.get(home.id)))
-    .find(Boolean);
-  if (obstacle !== undefined) return transferFailed(view, id, obstacle);
-  if (step === 'stop') {
-    const reason = source.kind === 'move' ? moveObstacle(view, homes, to, now) : undefined;
-    if (reason !== undefined) return postponeStop(view, homes, reason, now);
-    const users = homes.flatMap((home) => usersOf(view, home));
-    // The step lasts until the tasks have ended. A task on a node that is down cannot report that, so telling it to stop is enough.
-    if (users.some(({ desired, nodeId }) => isWanted(desired) || !isDown(view.node(nodeId))))
-      return evictions(users);
-  } else if (!homes.every((home) => reports.get(home.id)?.isDone))
-    return homes.flatMap((home) => progressOf(home, reports.get(home.id), now));
-  return homes.flatMap((home) => [
-    putHome(afterStep(view, home, reports.get(home.id), now)),
-    ...(step === lastStepOf(home.transfer)
-      ? pinsFollowing(view, home.id, home.transfer.to, now)
-      : []),
-  ]);
-}
 
 /**
  * Returns an error if the source has a different data ID than recorded. Only a measurement can determine whether such a volume has new
@@ -250,7 +255,27 @@ function keepsBackups(home: Transferred): boolean {
   return source.kind === 'restore' && source.volume === home.id && home.lastBackupAt !== undefined;
 }
 
-/** Returns the volume's record after its current step has completed. */
+/** Returns the volume's record after a successful transfer: the target's copy is now its home. */
+function afterLastStep(
+  view: View,
+  home: Transferred,
+  report: StepReport | undefined,
+  now: number,
+): Home {
+  const { transfer } = home;
+  const { dataId, warning } = report ?? {};
+  const target = { ...newCopy(view, transfer.to, 'live'), confirmedAt: now, dataId };
+  const record = arrived(home, transfer, target, formerCopies(home), report);
+  const backupFields = keepsBackups(home) ? { backup: { ...home.backup, dataId } } : {};
+  return {
+    ...record,
+    ...backupFields,
+    transfer: undefined,
+    lastTransfer: compact({ id: transfer.id, warning: warning ?? transfer.warning }),
+  };
+}
+
+/** Returns the volume's record with its transfer advanced to the next step, and with what the completed step has shown. */
 function afterStep(
   view: View,
   home: Transferred,
@@ -258,39 +283,23 @@ function afterStep(
   now: number,
 ): Home {
   const { transfer } = home;
-  const { id, step, to } = transfer;
-  const { facts, isEmpty, dataId, warning } = report ?? {};
-  if (step === lastStepOf(transfer)) {
-    const target = { ...newCopy(view, to, 'live'), confirmedAt: now, dataId };
-    const done = arrived(home, transfer, target, formerCopies(home), report);
-    const backup = keepsBackups(home) && { backup: { ...home.backup, dataId } };
-    return {
-      ...done,
-      ...backup,
-      transfer: undefined,
-      lastTransfer: compact({ id, warning: warning ?? transfer.warning }),
-    };
-  }
-  const next = transferSteps[transferSteps.indexOf(step) + 1] ?? step;
-  const after = {
-    ...home,
-    transfer: {
-      ...transfer,
-      step: next,
-      ...(facts && step === 'inspect' && { facts }),
-      ...(warning && { warning }),
-    },
-  };
+  const { step, to } = transfer;
+  const { facts, isEmpty, warning } = report ?? {};
+  const nextStep = transferSteps[transferSteps.indexOf(step) + 1] ?? step;
+  const inspected = facts && step === 'inspect' ? { facts } : {};
+  const warned = warning ? { warning } : {};
+  const after = { ...home, transfer: { ...transfer, step: nextStep, ...inspected, ...warned } };
   const [source] = formerCopies(home);
   if (step === 'inspect' && source)
     return withObservation(after, source, { size: 'unknown', dataId: facts?.dataId }, now);
   if (step === 'copy') return firstPassDone(after, transfer);
   // In the next step the source's disk gets a mark that says its data has moved away, so the record must know of the move first.
-  if (next === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
+  if (nextStep === 'activate') return { ...after, movedAt: Math.max(now, lastMoveOf(home) + 1) };
   // A transfer that an earlier version began has no spare, so the target's own volume receives the data. If that was empty and is no
   // home, it is recorded as a `partial` copy.
-  const own = copyOn(home, to);
+  const targetCopy = copyOn(home, to);
+  const isTargetHome = targetCopy !== undefined && isHome(targetCopy);
   const fillsTargetDirectly =
-    step === 'prepare' && transfer.spare === undefined && isEmpty && !(own && isHome(own));
+    step === 'prepare' && transfer.spare === undefined && isEmpty && !isTargetHome;
   return fillsTargetDirectly ? staging(after, newCopy(view, to, 'partial')) : after;
 }
