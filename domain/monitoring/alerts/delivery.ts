@@ -118,11 +118,12 @@ function withRecipients(
   const before = deferredOf(target);
   const attempts = (before.find((one) => one.id === id)?.attempts ?? 0) + 1;
   const deferred = before.filter((one) => one.id !== id);
-  // a retry says nothing about the recipients that it has left out
+  // A retry goes to only some recipients, so it cannot clear the error of the others. A new message does clear it.
   let undelivered = retried ? target.undelivered : undefined;
   if (permanent.length > 0) undelivered = refusalText(permanent);
-  // a test is not repeated: its user has seen the result
-  if (recipients.length > 0 && (status === 'firing' || status === 'resolved')) {
+  // A test is not retried, because its user has already seen the result.
+  const isAboutAlerts = status === 'firing' || status === 'resolved';
+  if (recipients.length > 0 && isAboutAlerts) {
     const retryAt = now + (retryMs[attempts - 1] ?? 0);
     if (attempts < attemptsMax)
       deferred.push({ id, status, alerts, recipients, error: cause, attempts, retryAt });
@@ -151,37 +152,45 @@ function withDeliveryResult(
 ): AlertTarget {
   // The result of retrying a deferred mail concerns only its recipients, not the target as a whole.
   if (message.recipients) return withRecipients(target, message, result, now);
-  const { status, alerts } = message;
-  const { told, failure } = target;
   const error = result.error?.slice(0, limits.statusTextLengthMax);
   const isTest = message.id === `test-${target.test?.id}`;
-  const test = isTest
-    ? target.test && compact({ ...target.test, isDone: true, error })
-    : target.test;
+  const test =
+    isTest && target.test ? compact({ ...target.test, isDone: true, error }) : target.test;
+  const { failure } = target;
+  const isHeartbeat = message.status === 'heartbeat';
   if (error === undefined) {
-    // The message's alerts leave `told`, and firing ones are then appended again. Closed events leave it too, as they get no resolution.
-    const ended = [...alerts, ...without(told, open).filter(isEvent)];
-    const known = [...without(told, ended), ...(status === 'firing' ? alerts : [])];
-    // only the first of a series of heartbeats is written to the state
-    const sentAt = status === 'heartbeat' && !failure ? (target.sentAt ?? now) : now;
-    const accepted = compact({ ...target, test, told: known, sentAt, failure: undefined });
+    // Only the first of a series of successful heartbeats sets `sentAt`, so that the others cause no write to the state.
+    const sentAt = isHeartbeat && !failure ? (target.sentAt ?? now) : now;
+    const told = toldAfter(target, open, message);
+    const accepted = compact({ ...target, test, told, sentAt, failure: undefined });
     return withRecipients(accepted, message, result, now);
   }
-  // the same failure would add a record to the state every minute
-  if (status === 'heartbeat' && failure?.error === error) return target;
+  // Recording the same failure of a heartbeat again would write to the state every minute.
+  if (isHeartbeat && failure?.error === error) return target;
   const messageId = retryKeyOf(message, open);
   const attempts = failure?.messageId === messageId ? failure.attempts + 1 : 1;
-  // the target may ask for a longer pause, but cannot silence the swarm for more than an hour
-  const pauseMs = Math.max(
-    retryMs[attempts - 1] ?? 0,
-    Math.min(result.retryAfterMs ?? 0, 3_600_000),
-  );
   const since = failure?.since ?? now;
-  return compact({
-    ...target,
-    test,
-    failure: { error, since, messageId, attempts, retryAt: now + pauseMs },
-  });
+  const retryAt = now + pauseAfter(attempts, result);
+  return compact({ ...target, test, failure: { error, since, messageId, attempts, retryAt } });
+}
+
+/** Returns the alerts that the target knows as firing once it has accepted this message. */
+function toldAfter(
+  { told }: AlertTarget,
+  open: readonly Alert[],
+  { status, alerts }: Message,
+): readonly Alert[] {
+  // An event gets no resolution message, so it is simply forgotten once it has closed.
+  const closedEvents = without(told, open).filter(isEvent);
+  const unaffected = without(told, [...alerts, ...closedEvents]);
+  return status === 'firing' ? [...unaffected, ...alerts] : unaffected;
+}
+
+/** Returns the pause after a failed attempt, ms. The target may request a longer one than the back-off, up to an hour. */
+function pauseAfter(attempts: number, { retryAfterMs }: Delivery): number {
+  const backOffMs = retryMs[attempts - 1] ?? 0;
+  const requestedMs = Math.min(retryAfterMs ?? 0, 3_600_000);
+  return Math.max(backOffMs, requestedMs);
 }
 
 export interface Sent {

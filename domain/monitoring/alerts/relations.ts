@@ -24,7 +24,11 @@ import { volumeDisplayName } from '../../orchestration/volume-placement/director
 import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 
 /**
- * Checks a problem against the cluster state: whether routine work explains it, and whether it is really over.
+ * Answers three questions about a problem from the cluster state, for the alert tracker:
+ * - `graceOf`: does routine work, such as a deploy or a reboot, explain the problem, so that its alert should wait?
+ * - `isUndecided`: the problem is no longer visible, but is it too early to call it over?
+ * - `endingOf`: did the problem end without a recovery, for example because its service was removed?
+ *
  * A subject is what a problem concerns, written as `noun/id`, for example `node/<id>`.
  */
 
@@ -71,28 +75,31 @@ function isBusy(view: View, service: Service, since: number): boolean {
  * - Services lack replicas, and each of them is busy with a deploy, a scaling, or a volume's backup or move.
  */
 export function graceOf(view: View, problem: Problem, now: number): number | undefined {
-  const { kind, ids, missing, subjects, causes = [], since = 0 } = problem;
-  const nodes = [...subjects, ...causes].map(splitSubject).filter(([noun]) => noun === 'node');
-  // a reboot pauses a node until its running jobs have ended
-  if (
-    (kind === 'jobs-blocked' || kind === 'run-missed') &&
-    [...view.list('node')].some(isRebooting)
-  )
-    return plannedMs.unstarted;
-  // A missing leader and a failing domain may result from the reboot of any node. Other problems must name the rebooting node.
-  const isOfReboot =
-    kind === 'no-leader' || kind === 'domain-failing'
-      ? [...view.list('node')].some(isRebooting)
-      : nodes.some(([, id]) => isRebooting(view.node(id)));
-  if (isOfReboot) return plannedMs.interrupted;
+  const { kind, ids, missing, since = 0 } = problem;
+  // A reboot first pauses its node until the running jobs have ended, so new jobs may have to wait.
+  const isJobDelayed = kind === 'jobs-blocked' || kind === 'run-missed';
+  if (isJobDelayed && isAnyNodeRebooting(view)) return plannedMs.unstarted;
+  if (isCausedByReboot(view, problem)) return plannedMs.interrupted;
   // A backup job without failed tasks (`missing` is 0) is only overdue, and may be waiting for its turn.
   if (kind === 'backup-failed' && ids.length > 0 && missing === 0) return plannedMs.unstarted;
   if (kind !== 'service-short') return undefined;
   const services = ids.flatMap((id) => view.service(id) ?? []);
   if (!services.every((one) => isBusy(view, one, since))) return undefined;
-  return services.every((one) => isFirstStart(view, one, now) && slotsInUse(view, one).length > 0)
-    ? plannedMs.unstarted
-    : plannedMs.interrupted;
+  const areAllNew = services.every(
+    (one) => isFirstStart(view, one, now) && slotsInUse(view, one).length > 0,
+  );
+  return areAllNew ? plannedMs.unstarted : plannedMs.interrupted;
+}
+
+const isAnyNodeRebooting = (view: View): boolean => [...view.list('node')].some(isRebooting);
+
+/** Reports whether a node's reboot explains the problem. */
+function isCausedByReboot(view: View, { kind, subjects, causes = [] }: Problem): boolean {
+  // A missing leader and a failing domain may result from the reboot of any node. Other problems must name the rebooting node.
+  if (kind === 'no-leader' || kind === 'domain-failing') return isAnyNodeRebooting(view);
+  return [...subjects, ...causes]
+    .map(splitSubject)
+    .some(([noun, id]) => noun === 'node' && isRebooting(view.node(id)));
 }
 
 /** Reports whether a run of the job is in progress. A new run hides the previous run's failure, but does not yet resolve that failure. */
@@ -174,7 +181,15 @@ function endingOfSubject(view: View, subject: string, now: number): string | und
   // These two kinds may have a display name, such as "This manager", instead of the ID of a job or a node.
   if (noun === 'backup-failed' && isId(id)) return endingOfService(view, view.service(id), now);
   if (noun === 'disk-low' && isId(id) && !view.node(id)) return 'The node was removed.';
-  if (noun !== 'volume-unavailable' && noun !== 'volume-notice') return undefined;
+  if (noun === 'volume-unavailable' || noun === 'volume-notice') return endingOfVolume(view, id);
+  return undefined;
+}
+
+/**
+ * Explains why a volume's problem has gone without a recovery, or returns undefined if the volume is available again.
+ * @param id The ID in the subject, such as `volume data`.
+ */
+function endingOfVolume(view: View, id: string): string | undefined {
   // A `home` record lists the copies of a local volume, and `homesOf` returns those that tasks use.
   const home = [...view.list('home')].find((one) => `volume ${volumeDisplayName(one.id)}` === id);
   const isBack = (home ? homesOf(home) : []).some(

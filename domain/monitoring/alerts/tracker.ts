@@ -6,20 +6,31 @@ import { shortenedInTests } from '../../common/test-waits.ts';
 import { alertOf, listableEffects } from './describe.ts';
 import { graceOf, isUndecided, plannedMs } from './relations.ts';
 
-/**
- * Delays, in ms. A problem raises an alert when it has existed for `lasted`, and this manager has observed it for `seen`.
- * The problem is over when it has been absent for `gone`. Its "effects" are the problems that it has caused, such as the missing replicas
- * of a node that is down. The effects stay in the cause's alert until the cause has been absent for `lasted`.
+/*
+ * Turns problems, which are computed afresh in every check, into alerts, which are stored and sent to people.
+ *
+ * - A "subject" is what a problem concerns, such as `service/<id>`. Problems are followed from check to check by their subjects.
+ * - An "effect" is a problem that another one has caused, such as the missing replicas of a node that is down. It is listed in its
+ *   cause's alert instead of getting its own.
+ * - An alert is "open" from when it fires until its subjects have recovered.
+ *
+ * Each check (`AlertTracker.next`) records which subjects have problems, removes recovered subjects from the open alerts, and opens
+ * alerts for the problems that have lasted long enough and that no open alert mentions.
  */
+
+/** Delays, in ms. */
 export const waitMs = {
+  /** A problem raises an alert once it has existed this long. Effects stay in their cause's alert for as long after the cause has gone. */
   lasted: shortenedInTests(60_000),
+  /** This manager must also have observed the problem itself for this long. */
   seen: shortenedInTests(30_000),
+  /** A problem is over once it has been absent this long. */
   gone: shortenedInTests(20_000),
 } as const;
 /** How much of the limit of open alerts is reserved for critical ones. */
 const reservedForCritical = 10;
 
-/** When this manager has observed a problem of one subject. A subject is what a problem concerns, such as `service/<id>`. */
+/** When this manager has observed a problem of one subject. */
 interface Sighting {
   /** When this manager first observed a problem of the subject. */
   readonly firstAt: number;
@@ -64,13 +75,14 @@ function coveredBy(
 }
 
 /**
- * Turns problems into alerts. An open alert suppresses new alerts only for the subjects that its message has named, and only until each
+ * An open alert suppresses new alerts only for the subjects that its message has named, and only until each
  * subject works again. So an open alert never hides another outage.
  * The tracker remembers only when it has seen each subject. A new leader's tracker can therefore continue from the stored alerts and the
  * stored "pending" subjects, which have a problem but no alert yet.
  */
 export class AlertTracker {
   readonly #sightings = new Map<string, Sighting>();
+  /** The time of the latest check; 0 before the first one. */
   #checkedAt = 0;
 
   /** Takes over an earlier leader's pending subjects, before the first check. An entry older than the longest delay is stale. */
@@ -105,15 +117,15 @@ export class AlertTracker {
     const problems = found.filter(({ severity }) => severity !== 'notice');
     const migrated = stored.map(upgraded);
     this.#observe(view, problems, migrated, now);
-    const open = migrated.flatMap((alert) => this.#remainder(alert, now));
-    // a silence holds back new alerts; open ones still resolve
+    const open = migrated.flatMap((alert) => this.#withoutRecovered(alert, now));
+    // A silence prevents new alerts, but open ones still resolve.
     if (isSilenced) return open;
     const covered = coveredBy(open, problems, now);
     const uncovered = problems
       .map((one) => ({ ...one, subjects: one.subjects.filter((subject) => !covered.has(subject)) }))
       .filter(({ subjects }) => subjects.length > 0)
       .map((one) => ({ ...one, since: Math.min(one.since ?? now, this.#earliest(one, 'since')) }));
-    for (const alert of this.#due(view, uncovered, now)) {
+    for (const alert of this.#newAlerts(view, uncovered, now)) {
       const capacity =
         limits.alertsOpenMax - (alert.severity === 'critical' ? 0 : reservedForCritical);
       if (open.length < capacity) open.push(alert);
@@ -123,27 +135,46 @@ export class AlertTracker {
 
   /** Updates the sightings with the problems of this check, and forgets the subjects that have recovered. */
   #observe(view: View, problems: readonly Problem[], open: readonly Alert[], now: number): void {
-    const sightings = this.#sightings;
-    // a new leader assumes that the stored alerts still hold, so an election resolves none
+    this.#assumeAlertsHold(open, now);
+    this.#extendUndecided(view, now);
+    this.#recordProblems(problems, now);
+    this.#forgetRecovered(open, now);
+    this.#checkedAt = now;
+  }
+
+  /** Adds sightings for the alerts that an earlier leader has opened, so that an election resolves none of them. */
+  #assumeAlertsHold(open: readonly Alert[], now: number): void {
     for (const { subjects, effects, kind, since } of open)
       for (const subject of [...subjects, ...effects])
-        if (!sightings.has(subject))
-          sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
-    // a problem that is not visible is not yet over: a restart loop runs between its crashes
-    for (const [subject, one] of sightings)
-      if (!this.#isOver(subject, now, waitMs.gone) && isUndecided(view, subject, one.kind, now))
-        sightings.set(subject, { ...one, lastAt: now });
+        if (!this.#sightings.has(subject))
+          this.#sightings.set(subject, { firstAt: now, since, lastAt: now, kind });
+  }
+
+  /** Extends the sightings of subjects that have not proved their recovery. For example, a restart loop looks fine between two crashes. */
+  #extendUndecided(view: View, now: number): void {
+    for (const [subject, sighting] of this.#sightings) {
+      if (this.#isOver(subject, now, waitMs.gone)) continue;
+      if (isUndecided(view, subject, sighting.kind, now))
+        this.#sightings.set(subject, { ...sighting, lastAt: now });
+    }
+  }
+
+  /** Records the present problems. A subject keeps the start times of its earlier problem, unless that problem is over. */
+  #recordProblems(problems: readonly Problem[], now: number): void {
     for (const { subjects, kind, since = now } of problems)
       for (const subject of subjects) {
-        const known = this.#isOver(subject, now, waitMs.gone) ? undefined : sightings.get(subject);
-        sightings.set(subject, { firstAt: now, since, ...known, lastAt: now, kind });
+        const isNewOutage = this.#isOver(subject, now, waitMs.gone);
+        const earlier = isNewOutage ? undefined : this.#sightings.get(subject);
+        this.#sightings.set(subject, { firstAt: now, since, ...earlier, lastAt: now, kind });
       }
-    // the sightings of open alerts stay, because they time the recovery of their effects
+  }
+
+  /** Forgets recovered subjects. Those in open alerts stay, because an alert waits for its effects from its cause's last sighting. */
+  #forgetRecovered(open: readonly Alert[], now: number): void {
     const alertedSubjects = namedIn(open);
-    for (const subject of sightings.keys())
+    for (const subject of this.#sightings.keys())
       if (!alertedSubjects.has(subject) && this.#isOver(subject, now, waitMs.gone))
-        sightings.delete(subject);
-    this.#checkedAt = now;
+        this.#sightings.delete(subject);
   }
 
   /**
@@ -156,16 +187,16 @@ export class AlertTracker {
   }
 
   /** Returns the alert without its recovered subjects and effects, or an empty list if it is resolved. */
-  #remainder(alert: Alert, now: number): Alert[] {
-    const lasting = (some: readonly string[], ms: number): readonly string[] =>
-      some.filter((one) => !this.#isOver(one, now, ms));
-    const [subjects, effects] = [
-      lasting(alert.subjects, waitMs.gone),
-      lasting(alert.effects, waitMs.gone),
-    ];
+  #withoutRecovered(alert: Alert, now: number): Alert[] {
+    const troubledWithin = (names: readonly string[], ms: number): readonly string[] =>
+      names.filter((subject) => !this.#isOver(subject, now, ms));
+    const subjects = troubledWithin(alert.subjects, waitMs.gone);
+    const effects = troubledWithin(alert.effects, waitMs.gone);
     if (subjects.length > 0) return [{ ...alert, subjects, effects }];
-    // an effect that outlasts this wait gets its own alert in the same step
-    const isRecovering = effects.length > 0 && lasting(alert.subjects, waitMs.lasted).length > 0;
+    // The cause is over, and the alert stays open for a while so that its effects can recover. An effect that takes longer gets its own
+    // alert in the check that resolves this one.
+    const isRecovering =
+      effects.length > 0 && troubledWithin(alert.subjects, waitMs.lasted).length > 0;
     return isRecovering ? [{ ...alert, effects }] : [];
   }
 
@@ -175,7 +206,7 @@ export class AlertTracker {
    * - A due effect that no root lists waits for its cause's alert. It gets its own alert once it has lasted for `plannedMs.interrupted`, or
    * at once if its cause is only listed as an effect in another alert.
    */
-  #due(view: View, uncovered: readonly Dated[], now: number): readonly Alert[] {
+  #newAlerts(view: View, uncovered: readonly Dated[], now: number): readonly Alert[] {
     const effectsOf = (cause: Problem): readonly Problem[] =>
       listableEffects(
         uncovered.filter(({ causes }) => causes?.some((one) => cause.subjects.includes(one))),
@@ -184,10 +215,10 @@ export class AlertTracker {
     const allEffects = new Set(uncovered.flatMap(effectsOf));
     const roots = due.filter((one) => !allEffects.has(one));
     const listedEffects = new Set(roots.flatMap(effectsOf));
-    // an effect waits for the alert of its cause, unless that cause is itself only an effect
+    // An effect waits for the alert of its cause. A cause that is itself listed as an effect will not get one.
     const awaitsCause = (one: Problem): boolean =>
       uncovered.some((cause) => !listedEffects.has(cause) && effectsOf(cause).includes(one));
-    // routine work may excuse the cause for longer than an outage may go unreported
+    // That wait is limited, because routine work such as a deploy may postpone the cause's alert for a long time.
     const hasWaitedEnough = ({ since }: Dated): boolean => now - since >= plannedMs.interrupted;
     // These effects are due, but no alert of this check lists them, because their cause is not due or is an effect itself.
     const unlistedEffects = due.filter((one) => allEffects.has(one) && !listedEffects.has(one));
@@ -200,13 +231,14 @@ export class AlertTracker {
     ];
   }
 
+  /** Returns the earliest value of this time among the sightings of the problem's subjects. */
   #earliest({ subjects }: Problem, time: 'firstAt' | 'since'): number {
     return Math.min(...subjects.map((one) => this.#sightings.get(one)?.[time] ?? 0));
   }
 
   /** Reports whether a problem has lasted long enough for an alert. Routine work, such as a reboot or a deploy, extends that time. */
   #isDue(view: View, problem: Dated, now: number): boolean {
-    // after an election, the stored state looks worse than it is until the nodes have reported
+    // A new leader observes a problem for a while first, because the stored state looks worse than it is until the nodes have reported.
     const isSeen = now - this.#earliest(problem, 'firstAt') >= waitMs.seen;
     return isSeen && now - problem.since >= (graceOf(view, problem, now) ?? waitMs.lasted);
   }

@@ -1,6 +1,17 @@
 import type { LogChunk } from './frames.ts';
 import { pieceBytes } from './place.ts';
 
+/*
+ * A task's log is read in pages, and each page must begin exactly after the last line of the previous one. The engine can only seek to a
+ * time, so it may send lines again that the reader already has. A page therefore goes through up to three phases:
+ *
+ * 1. Searching: it looks for the reader's last line. If that line never comes, log rotation has deleted it, and all lines are new.
+ * 2. Filling: it collects the lines after that line.
+ * 3. Full: it has reached its size limit, and further lines belong to the next page.
+ *
+ * A "piece" is a part of a long line, which the engine splits. All pieces of a line have the same time, and may have the same text.
+ */
+
 /** A line or a piece of a long one. Its `data` has no timestamp. */
 export interface ReadLine extends LogChunk {
   /** Time with nanoseconds. */
@@ -30,6 +41,7 @@ export const piecesMax = 256;
 export class LogPage {
   readonly #from: LogPlace | undefined;
   readonly #maxBytes: number;
+  /** Returns a line's mark. It counts the lines that it is given, so the search calls it once for each line. */
   readonly #markOf = marker();
   /** All lines that were read: those before the page, the page's own, and those that did not fit. */
   #read: ReadLine[];
@@ -73,10 +85,10 @@ export class LogPage {
 
   /** Reports whether the page has only full pieces of one long line. */
   get isWithinLine(): boolean {
-    const own = this.#read.slice(this.#start, this.#end);
-    return (
-      own.length > 0 && own.every(({ time, bytes }) => time === own[0]?.time && bytes > pieceBytes)
-    );
+    const { lines } = this;
+    const isFullPiece = ({ time, bytes }: ReadLine): boolean =>
+      time === lines[0]?.time && bytes > pieceBytes;
+    return lines.length > 0 && lines.every(isFullPiece);
   }
 
   /**
@@ -91,15 +103,15 @@ export class LogPage {
   /** Returns the place at which the next page begins. */
   get next(): LogPlace | undefined {
     if (this.#from && this.#isTooLong) return { time: this.#from.time, mark: undefined };
-    const known = this.#read.slice(0, this.#end);
-    const newest = newestIn(known);
-    const time = known[newest]?.time;
+    const linesSoFar = this.#read.slice(0, this.#end);
+    const newestIndex = newestIn(linesSoFar);
+    const time = linesSoFar[newestIndex]?.time;
     const from = this.#from;
     if (time === undefined) return from;
     // A mark counts equal lines since the place's time. The counts continue while that time stays the same, and restart at a newer one.
     if (from?.counts !== undefined && time <= from.time)
-      return placeAfter(known, from.time, new Map(from.counts));
-    return placeAfter(known.slice(newest), time, new Map());
+      return placeAfter(linesSoFar, from.time, new Map(from.counts));
+    return placeAfter(linesSoFar.slice(newestIndex), time, new Map());
   }
 
   /**
@@ -110,24 +122,39 @@ export class LogPage {
    * - Such a search is given up after `piecesMax` lines, and its lines are discarded.
    */
   add(line: ReadLine): boolean {
-    // This is the reader's last line. It already has everything up to here, so the page begins again with the next line.
     if (this.#isSearching && this.#markOf(line) === this.#from?.mark) {
-      this.#start = this.#read.push(line);
-      this.#end = undefined;
-      this.#bytes = 0;
+      this.#restartAfter(line);
       return true;
     }
-    this.#bytes += line.bytes;
-    // A reader that sends no mark continues behind a time. So a full page ends before its newest line, unless that is its first.
-    if (this.#bytes > this.#maxBytes && this.#read.length > this.#start)
-      this.#end ??= this.#start + (newestIn(this.lines) || this.lines.length);
-    this.#read.push(line);
+    this.#append(line);
     if (!this.isMore) return true;
-    // Only the pieces of a long line can fill a page before the reader's last line.
-    if (!this.#isSearching || line.time > (this.#from?.time ?? '')) return false;
+    // The page is full. The reader's last line can only still come if the pieces of a long line have filled the page before it.
+    const mayStillFindLastLine = this.#isSearching && line.time <= (this.#from?.time ?? '');
+    if (!mayStillFindLastLine) return false;
     this.#isTooLong = this.#read.length > piecesMax;
     if (this.#isTooLong) this.#read = [];
     return !this.#isTooLong;
+  }
+
+  /** Ends the search. The reader already has everything up to its last line, so the page begins again with the next line. */
+  #restartAfter(lastLineOfReader: ReadLine): void {
+    this.#read.push(lastLineOfReader);
+    this.#start = this.#read.length;
+    this.#end = undefined;
+    this.#bytes = 0;
+  }
+
+  /** Stores a line, and sets the page's end if the line does not fit. */
+  #append(line: ReadLine): void {
+    this.#bytes += line.bytes;
+    const hasLines = this.#read.length > this.#start;
+    if (this.#bytes > this.#maxBytes && hasLines && this.#end === undefined) {
+      // A reader without a mark continues after the page's newest time, and would miss further lines with that time. So the page ends
+      // before its newest line, unless that would leave it empty.
+      const newestIndex = newestIn(this.lines);
+      this.#end = this.#start + (newestIndex > 0 ? newestIndex : this.lines.length);
+    }
+    this.#read.push(line);
   }
 
   /** Handles a failed read. It discards the lines of an unfinished search, because it is unknown which of them are new. */

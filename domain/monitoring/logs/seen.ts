@@ -30,22 +30,22 @@ export class SeenLines {
 
   /** Returns a filter for a new stream, which passes the lines after those that were added, and adds them. */
   filter(): (line: TaskLine) => boolean {
-    /** For each task, the marks that the stream has yet to pass. After that, even a clock that steps back hides no line. */
-    const ahead = new WeakMap<ReadProgress, ReadProgress['last']>();
+    // A new stream begins with repeated lines. For each task, this holds the last line that was read earlier from its stdout and stderr.
+    // An entry is deleted once the stream has caught up with it, so that a clock that later steps back hides no line.
+    const marksToPass = new WeakMap<ReadProgress, ReadProgress['last']>();
     return (line) => {
       const { task, time, stream, text } = line;
-      const seen = this.#progressOf(task, '');
-      const marks = ahead.getOrInsertComputed(seen, (): ReadProgress['last'] => {
-        // if none of a stream's lines was read, its old ones are those that a tail has left out
-        const start = { time: seen.first, length: -1 };
-        return { stdout: start, stderr: start, ...seen.last };
-      });
+      const marks = marksToPass.getOrInsertComputed(this.#progressOf(task, ''), initialMarks);
       const mark = marks[stream];
-      const isOld = mark !== undefined && time <= mark.time;
-      // The stream has caught up when it reaches the marked line itself, or a newer one.
-      if (!isOld || (time === mark.time && text.length === mark.length)) delete marks[stream];
-      if (!isOld) this.add(line);
-      return !isOld;
+      const isRepeated = mark !== undefined && time <= mark.time;
+      if (isRepeated) {
+        const isMarkedLine = time === mark.time && text.length === mark.length;
+        if (isMarkedLine) delete marks[stream];
+        return false;
+      }
+      delete marks[stream];
+      this.add(line);
+      return true;
     };
   }
 
@@ -57,4 +57,11 @@ export class SeenLines {
   keep(tasks: { has(id: string): boolean }): void {
     for (const id of this.#tasks.keys()) if (!tasks.has(id)) this.#tasks.delete(id);
   }
+}
+
+/** Returns the lines up to which a new stream of the task's log is dropped. */
+function initialMarks({ first, last }: ReadProgress): ReadProgress['last'] {
+  // If nothing was read from stdout or stderr, its lines up to the task's first line were left out by `--tail`, and stay left out.
+  const start = { time: first, length: -1 };
+  return { stdout: start, stderr: start, ...last };
 }

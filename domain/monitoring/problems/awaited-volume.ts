@@ -1,4 +1,5 @@
 import type { Task } from '../../model/objects.ts';
+import type { VolumeCopy } from '../../model/volume-home.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
@@ -27,38 +28,42 @@ const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
 /** Returns the volume or host path that keeps a task from running, if there is one. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
   const { volume } = backupPlanOf(task.spec) ?? {};
-  const homes = (volume ? [volume] : claimsOf(view, task).map(({ name }) => name)).flatMap(
-    (name) => view.get('home', name) ?? [],
-  );
+  const names = volume ? [volume] : claimsOf(view, task).map(({ name }) => name);
   // A `home` record lists a volume's copies on the nodes, and `homesOf` returns those that tasks use.
+  const homes = names.flatMap((name) => view.get('home', name) ?? []);
   for (const home of homes)
     for (const copy of homesOf(home)) {
-      const [displayName, host] = [volumeDisplayName(home.id), hostOfCopy(view, copy)];
-      const condition = conditionOf(view.node(copy.nodeId));
-      // `condition` is undefined while the node is available. A `mark` shows that the data was moved away, so this copy is outdated.
-      if (copy.mark && condition === undefined)
-        return {
-          text: `volume ${displayName}, which is outdated on node ${host}`,
-          subject: volumeSubject(displayName),
-        };
-      if (copy.state !== 'missing' && condition === undefined) continue;
-      const where = condition
-        ? ` ${onNode(host, condition)}`
-        : `, which is missing on node ${host}`;
-      return {
-        text: `volume ${displayName}${where}`,
-        subject: volumeSubject(displayName),
-        nodeId: copy.nodeId,
-      };
+      const unusable = unusableCopy(view, home, copy);
+      if (unusable) return unusable;
     }
+  // A bind mount's files may also tie the task to a node that is unavailable.
   for (const pin of pinnedPathsOf(view, task)) {
     const condition = conditionOf(view.node(pin.nodeId));
     if (condition === undefined) continue;
     return { text: `${pin.path} ${onNode(hostOfCopy(view, pin), condition)}`, nodeId: pin.nodeId };
   }
-  // The task's own error is not quoted in these cases: it explains why no node fits, but may also advise to delete a copy.
-  const unclear = homes.find(
-    (home) => home.copies.length !== 1 || homesOf(home).length !== 1 || isBackFor(view, home, task),
-  );
-  return unclear && { text: `a node that can use volume ${volumeDisplayName(unclear.id)}` };
+  const volumeWithRiskyAdvice = homes.find((home) => mayAdviseDataLoss(view, home, task));
+  if (!volumeWithRiskyAdvice) return undefined;
+  return { text: `a node that can use volume ${volumeDisplayName(volumeWithRiskyAdvice.id)}` };
+}
+
+/** Describes a copy that tasks cannot use: its node is unavailable, or it is outdated or missing. Returns undefined for a usable copy. */
+function unusableCopy(view: View, home: Home, copy: VolumeCopy): AwaitedVolume | undefined {
+  const name = volumeDisplayName(home.id);
+  const host = hostOfCopy(view, copy);
+  const subject = volumeSubject(name);
+  const { nodeId } = copy;
+  // The condition is undefined while the node is available.
+  const condition = conditionOf(view.node(nodeId));
+  if (condition) return { text: `volume ${name} ${onNode(host, condition)}`, subject, nodeId };
+  // A `mark` shows that the data was moved away from this copy.
+  if (copy.mark) return { text: `volume ${name}, which is outdated on node ${host}`, subject };
+  if (copy.state !== 'missing') return undefined;
+  return { text: `volume ${name}, which is missing on node ${host}`, subject, nodeId };
+}
+
+/** Reports whether the task's error may advise deleting or replacing a copy of this volume. An alert must then not quote that error. */
+function mayAdviseDataLoss(view: View, home: Home, task: Task): boolean {
+  const hasOnlyItsHome = home.copies.length === 1 && homesOf(home).length === 1;
+  return !hasOnlyItsHome || isBackFor(view, home, task);
 }

@@ -35,6 +35,35 @@ import { backupProblems } from './volumes.ts';
 
 export type BackupStatus = RecoveryStatus['Backups'][number];
 
+/** Returns what is backed up, and what is not. Without recovery, it shows the volumes' own backup jobs. */
+export function recoveryStatus(view: View, now: number, nextRun: NextRun): RecoveryStatus {
+  const recovery = recoveryOf(view);
+  const { enabledAt, settings, request, restore } = recovery ?? {};
+  const labels = new VolumeLabels(view, now, nextRun);
+  const backups = [
+    ...(recovery && enabledAt !== undefined ? swarmBackups(view, recovery, now) : []),
+    ...homesWithData(view)
+      .filter((home) => whyUncovered(view, home, labels) === undefined)
+      .map((home) => volumeBackup(view, home, scheduledJobOf(view, home.id), now)),
+  ];
+  return compact({
+    Enabled: enabledAt !== undefined,
+    Drill: restore?.isDrill ?? false,
+    Settings: settings && {
+      Secret: settings.secret,
+      Schedule: settings.schedule,
+      VerifySchedule: settings.verifySchedule,
+      Keep: settings.keep,
+    },
+    Requested: request !== undefined,
+    Backups: backups,
+    NotCovered: recoveryGaps(view, now, nextRun).map((gap) =>
+      compact({ Name: gap.name, Reason: gap.reason, Remedy: gap.remedy, Excluded: gap.isExcluded }),
+    ),
+    Warnings: recoveryWarnings(view, now, nextRun).map(({ text }) => text),
+  }) as RecoveryStatus;
+}
+
 const timeOf = (at: number | undefined): string | undefined =>
   at === undefined ? undefined : new Date(at).toISOString();
 
@@ -65,24 +94,28 @@ function swarmBackups(view: View, recovery: Recovery, now: number): readonly Bac
     NextBackupAt: timeOf(isOn ? nextRunAt : undefined),
     Error: record.error,
   });
-  // each backup of the state is read back
-  const read = state.at === undefined ? undefined : testOf({ at: state.at, level: 'restore' });
-  const test = images.test && testOf({ ...images.test, level: 'restore' });
+  // Each backup of the state is read back at once, so the backup also counts as its test.
+  const stateTest = state.at === undefined ? undefined : testOf({ at: state.at, level: 'restore' });
+  const imageTest = images.test && testOf({ ...images.test, level: 'restore' });
   const Images = [...new Set(images.saved.map(({ name }) => name))];
   return [
-    compact({ Kind: 'state' as const, Name: 'state', ...row(state), LastTest: read }),
-    compact({ Kind: 'images' as const, Name: 'images', ...row(images), LastTest: test, Images }),
+    compact({ Kind: 'state' as const, Name: 'state', ...row(state), LastTest: stateTest }),
+    compact({
+      Kind: 'images' as const,
+      Name: 'images',
+      ...row(images),
+      LastTest: imageTest,
+      Images,
+    }),
   ];
 }
 
 /** Reports whether the backup job's present run is in progress: it has neither a recorded result nor a failed attempt. */
 function isRunning(view: View, job: Service, home: VolumeHome): boolean {
   const run = tasksOfRun(view, job);
-  if (
-    jobRunOf(job) === 0 ||
-    run.some(({ status }) => ['failed', 'rejected'].includes(status.state))
-  )
-    return false;
+  if (jobRunOf(job) === 0) return false;
+  const hasFailedAttempt = run.some(({ status }) => ['failed', 'rejected'].includes(status.state));
+  if (hasFailedAttempt) return false;
   const done = run.find(({ status }) => status.state === 'complete');
   // A completed task still counts as running until the leader has recorded the backup in the volume's record.
   if (done) return done.status.at > (home.lastBackupAt ?? 0);
@@ -170,54 +203,33 @@ function whyUncovered(view: View, home: VolumeHome, labels: VolumeLabels): strin
 /** Returns the data that a restore of the swarm would not bring back. */
 export function recoveryGaps(view: View, now: number, nextRun: NextRun): readonly Gap[] {
   const labels = new VolumeLabels(view, now, nextRun);
-  const ofVolumes = homesWithData(view).flatMap((home): Gap[] => {
-    const [name, job] = [volumeDisplayName(home.id), scheduledJobOf(view, home.id)];
-    if (job && (home.backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump'))
-      return [
-        { name, reason: 'its backup is a dump, which you have to load yourself', isExcluded: true },
-      ];
-    const reason = whyUncovered(view, home, labels);
-    // No backup is expected if a label excludes the volume, it is the anonymous volume of a removed service, or a newer record replaces it.
-    const isAccepted =
-      isExcluded(home, labels) ||
-      isOrphanedVolume(view, home) ||
-      successorOf(view, home) !== undefined;
-    // A directory that waits for the user's consent to its backup was reported under the names of its mounts before it was tracked.
-    const needsConsent = awaitsConsent(view, home.id);
-    const uses = needsConsent ? (labels.uses.get(home.id) ?? []) : [];
-    const formerNames = uses.map(({ service, mount }) => gapName(service, mount));
-    return reason ? [{ name, reason, isExcluded: isAccepted || undefined, formerNames }] : [];
-  });
+  const ofVolumes = homesWithData(view).flatMap((home) => gapOfVolume(view, home, labels) ?? []);
   return [...ofVolumes, ...untrackedData(view)];
 }
 
-/** Returns what is backed up, and what is not. Without recovery, it shows the volumes' own backup jobs. */
-export function recoveryStatus(view: View, now: number, nextRun: NextRun): RecoveryStatus {
-  const recovery = recoveryOf(view);
-  const { enabledAt, settings, request, restore } = recovery ?? {};
-  const labels = new VolumeLabels(view, now, nextRun);
-  const backups = [
-    ...(recovery && enabledAt !== undefined ? swarmBackups(view, recovery, now) : []),
-    ...homesWithData(view)
-      .filter((home) => whyUncovered(view, home, labels) === undefined)
-      .map((home) => volumeBackup(view, home, scheduledJobOf(view, home.id), now)),
-  ];
-  return compact({
-    Enabled: enabledAt !== undefined,
-    Drill: restore?.isDrill ?? false,
-    Settings: settings && {
-      Secret: settings.secret,
-      Schedule: settings.schedule,
-      VerifySchedule: settings.verifySchedule,
-      Keep: settings.keep,
-    },
-    Requested: request !== undefined,
-    Backups: backups,
-    NotCovered: recoveryGaps(view, now, nextRun).map((gap) =>
-      compact({ Name: gap.name, Reason: gap.reason, Remedy: gap.remedy, Excluded: gap.isExcluded }),
-    ),
-    Warnings: recoveryWarnings(view, now, nextRun).map(({ text }) => text),
-  }) as RecoveryStatus;
+/** Returns why a restore of the swarm would not bring back this volume, or undefined if it would. */
+function gapOfVolume(view: View, home: VolumeHome, labels: VolumeLabels): Gap | undefined {
+  const name = volumeDisplayName(home.id);
+  const job = scheduledJobOf(view, home.id);
+  const isDump =
+    job && (home.backup?.isDump || backupPlanOf(job.spec.TaskTemplate)?.method === 'dump');
+  if (isDump)
+    return {
+      name,
+      reason: 'its backup is a dump, which you have to load yourself',
+      isExcluded: true,
+    };
+  const reason = whyUncovered(view, home, labels);
+  if (!reason) return undefined;
+  // No backup is expected if a label excludes the volume, it is the anonymous volume of a removed service, or a newer record replaces it.
+  const isAccepted =
+    isExcluded(home, labels) ||
+    isOrphanedVolume(view, home) ||
+    successorOf(view, home) !== undefined;
+  // A directory that waits for the user's consent to its backup was reported under the names of its mounts before it was tracked.
+  const uses = awaitsConsent(view, home.id) ? (labels.uses.get(home.id) ?? []) : [];
+  const formerNames = uses.map(({ service, mount }) => gapName(service, mount));
+  return { name, reason, isExcluded: isAccepted || undefined, formerNames };
 }
 
 /** Reports whether a backup is overdue, has failed, or has failed its test. */

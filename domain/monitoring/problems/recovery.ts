@@ -28,28 +28,48 @@ const failed = (name: string, what: string, why: string, since?: number): Found 
 
 /** Finds failed verifications, failed backups of the state and images, volumes that lost their backup, and an outdated recovery file. */
 export function recoveryProblems(view: View, now: number): readonly Found[] {
-  const problems = [...view.list('home')].flatMap(({ id, verification }) => {
+  const ofTests = failedVolumeTests(view);
+  const recovery = recoveryOf(view);
+  if (recovery === undefined || !isRecoveryOn(view)) return ofTests;
+  return [
+    ...ofTests,
+    ...swarmBackupProblems(recovery, now),
+    ...lostCoverage(view),
+    ...outdatedFile(view, recovery),
+  ];
+}
+
+/** Finds volumes that still have a backup job, and whose last test restore has failed. */
+function failedVolumeTests(view: View): readonly Found[] {
+  return [...view.list('home')].flatMap(({ id, verification }) => {
     const { at, error } = verification?.last ?? {};
     if (error === undefined || backupJobOf(view, id) === undefined) return [];
     const why = `Cause: ${error.split(outputMark)[0]}. Test it again with natswarm volume verify ${shellWord(volumeDisplayName(id))}.`;
     return failed(`The backup of volume ${volumeDisplayName(id)}`, 'has failed its test', why, at);
   });
-  const recovery = recoveryOf(view);
-  if (recovery === undefined || !isRecoveryOn(view)) return problems;
+}
+
+/** Finds the problems of the backups of the swarm's state and of its images. */
+function swarmBackupProblems(recovery: Recovery, now: number): readonly Found[] {
   const { state, images, nextRunAt } = recovery;
-  const add = (name: string, what: string, cause: string | undefined, since?: number): void => {
-    if (cause !== undefined)
-      problems.push(
-        failed(name, what, `Cause: ${cause}. Try again with natswarm recovery backup.`, since),
-      );
+  const ofState = 'The backup of the swarm’s state';
+  const ofImages = 'The backup of images';
+  const problems: Found[] = [];
+  const add = (name: string, what: string, cause: string, since?: number): void => {
+    const why = `Cause: ${cause}. Try again with natswarm recovery backup.`;
+    problems.push(failed(name, what, why, since));
   };
-  // `add` skips an undefined cause. If the state's backup has failed, neither its delay nor a failed image backup is reported as well.
-  const late = isStateOverdue(recovery, now) ? 'its run has not ended' : undefined;
-  add('The backup of the swarm’s state', 'has failed', state?.error);
-  add('The backup of the swarm’s state', 'is overdue', state?.error ? undefined : late, nextRunAt);
-  add('The backup of images', 'has failed', state?.error ? undefined : images?.error);
-  add('The backup of images', 'has failed its test', images?.test?.error, images?.test?.at);
-  return [...problems, ...lostCoverage(view), ...outdatedFile(view, recovery)];
+  if (state?.error !== undefined) add(ofState, 'has failed', state.error);
+  // If the state's backup has failed, neither its delay nor a failed image backup is reported as well.
+  if (!state?.error) {
+    if (isStateOverdue(recovery, now))
+      add(ofState, 'is overdue', 'its run has not ended', nextRunAt);
+    if (images?.error !== undefined) add(ofImages, 'has failed', images.error);
+  }
+  const imageTest = images?.test;
+  if (imageTest?.error !== undefined)
+    add(ofImages, 'has failed its test', imageTest.error, imageTest.at);
+  return problems;
 }
 
 /**

@@ -10,17 +10,18 @@ import { failureText, lastFailure } from '../../orchestration/planners/failure.t
 import type { Found } from './problem.ts';
 
 /**
- * How long a failed release (a stack's deploy or rollback) is reported after its end, ms. During `news`, the problem raises an alert.
+ * How long a failed release (a stack's deploy or rollback) is reported after its end, ms. During `alerting`, the problem raises an alert.
  * Afterwards it is only a notice, until the stack's next release or until `shown` has passed.
  */
-const timeMs = { news: 10 * 60_000, shown: 86_400_000 } as const;
+const timeMs = { alerting: 10 * 60_000, shown: 86_400_000 } as const;
 
 /** Finds failed deploys: each stack's last release that changed it, and a later one that failed before it could change anything. */
 export const releaseProblems = (view: View, now: number): readonly Found[] =>
   [...new Set(Array.from(view.list('release'), ({ stack }) => stack))].flatMap((stack) => {
-    const [lastApplied, last] = [historyOf(view, stack).at(-1), releasesOf(view, stack).at(-1)];
+    const lastApplied = historyOf(view, stack).at(-1);
+    const newest = releasesOf(view, stack).at(-1);
     if (lastApplied === undefined) return [];
-    const unapplied = last?.isUnapplied && !lastApplied.removedAt ? [last] : [];
+    const unapplied = newest?.isUnapplied && !lastApplied.removedAt ? [newest] : [];
     return [lastApplied, ...unapplied].flatMap((release) => problemOf(view, release, now));
   });
 
@@ -37,29 +38,33 @@ function problemOf(view: View, release: Release, now: number): readonly Found[] 
   );
   // Updates that wait by design, such as for their window or a canary, have only outlasted the release's timeout and may still succeed.
   if (!undone && services.length > 0 && services.every((one) => gateOf(view, one, now))) return [];
-  const failed = lastFailure(
-    services
-      .flatMap((one) => [...view.tasksOfService(one.id)])
-      .filter((task) => task.meta.createdAt >= meta.createdAt),
-  );
-  const names = listed(failure.services.map(({ name }) => name));
-  const cause = `${names} ${failure.what}: ${failed ? failureText(failed) : failure.services[0]?.text}.`;
+  const tasksSinceRelease = services
+    .flatMap((one) => [...view.tasksOfService(one.id)])
+    .filter((task) => task.meta.createdAt >= meta.createdAt);
+  const failedTask = lastFailure(tasksSinceRelease);
+  const [firstService] = failure.services;
+  const summary = `${listed(failure.services.map(({ name }) => name))} ${failure.what}`;
+  const detail = failedTask ? failureText(failedTask) : firstService?.text;
   const [what, { text: advice, ...action }] = verdictOn(view, release);
+  const isOld = now - endedAt >= timeMs.alerting;
+  const severityField = isOld ? { severity: 'notice' as const } : {};
+  // The text of a task that waits for its volume may advise giving up data, which an alert must never do.
+  const quotesVolumeWait = firstService?.awaitsVolume && !failedTask;
+  const alertField = quotesVolumeWait
+    ? { alertText: `${summary}: a task was waiting for a node with its volume. ${advice}` }
+    : {};
   return [
     {
       ...action,
       kind: 'release-failed',
       stack,
-      ...(now - endedAt >= timeMs.news && { severity: 'notice' }),
+      ...severityField,
       subjects: [`release-failed/${id}`],
       name: `Release ${number} of ${stack}`,
       what,
       since: endedAt,
-      why: `${cause} ${advice}`,
-      ...(failure.services[0]?.awaitsVolume &&
-        !failed && {
-          alertText: `${names} ${failure.what}: a task was waiting for a node with its volume. ${advice}`,
-        }),
+      why: `${summary}: ${detail}. ${advice}`,
+      ...alertField,
       next: `natswarm release ls ${shellWord(stack)}`,
       causes: undone ? [] : services.flatMap((one) => [`update/${one.id}`, `service/${one.id}`]),
     },
@@ -121,5 +126,8 @@ export function stackAdviceFor(view: View, { spec, changedAt = 0 }: Service): Ad
  */
 export function isUndone(view: View, { spec }: Service, beganAt = 0): boolean {
   const { undone, restores, endedAt } = historyOf(view, stackOf(spec.Labels) ?? '').at(-1) ?? {};
-  return (undone ?? restores) !== undefined && beganAt <= (endedAt ?? beganAt);
+  const wasRolledBack = (undone ?? restores) !== undefined;
+  // A release that has not ended yet covers every problem so far.
+  const beganBeforeItsEnd = beganAt <= (endedAt ?? beganAt);
+  return wasRolledBack && beganBeforeItsEnd;
 }

@@ -1,4 +1,4 @@
-import type { Service } from '../../model/objects.ts';
+import type { Service, Task } from '../../model/objects.ts';
 import { healthIn, loopIn } from '../../orchestration/replicas/exits.ts';
 import { seriesStartOf } from '../../orchestration/replicas/health.ts';
 import { unmatchedText } from '../../orchestration/planners/global.ts';
@@ -38,22 +38,25 @@ export function serviceProblems(
 ): { readonly problems: readonly Found[]; readonly shortage: Shortage | undefined } {
   const slots = slotsInUse(view, service);
   const failing = slots.filter((slot) => healthIn(view, slot, now).state === 'restart-loop');
-  const rest = slots.filter((slot) => !failing.includes(slot));
-  // This text is set if no node matches the constraints of a global service.
+  const notFailing = slots.filter((slot) => !failing.includes(slot));
+  const constraintNotices = unmatchedConstraints(view, service);
+  const shortage = shortageOf(view, service, slots, notFailing, places, now);
+  const problems = [...constraintNotices, ...stoppedUpdate(view, service, slots, failing, now)];
+  if (failing.length > 0) problems.push(restartLoop(view, service, slots, failing, now));
+  for (const problem of exitProblems(view, service, slots, now)) {
+    // A mere notice about exited tasks adds nothing to a shortage.
+    const isRedundant = shortage !== undefined && problem.severity === 'notice';
+    if (!isRedundant) problems.push(problem);
+  }
+  return { problems, shortage };
+}
+
+/** Returns a notice if no node matches the constraints of a global service. */
+function unmatchedConstraints(view: View, service: Service): readonly Found[] {
   const why = unmatchedText(view, service);
-  const notice = { kind: 'service-short', severity: 'notice', what: 'runs on no node' } as const;
-  const shortage = shortageOf(view, service, slots, rest, places, now);
-  return {
-    problems: [
-      ...(why ? [{ ...identityOf(service), ...notice, why }] : []),
-      ...stoppedUpdate(view, service, slots, failing, now),
-      ...(failing.length > 0 ? [restartLoop(view, service, slots, failing, now)] : []),
-      ...exitProblems(view, service, slots, now).filter(
-        (one) => !shortage || one.severity !== 'notice',
-      ),
-    ],
-    shortage,
-  };
+  if (!why) return [];
+  const what = 'runs on no node';
+  return [{ ...identityOf(service), kind: 'service-short', severity: 'notice', what, why }];
 }
 
 /** Finds an update that was paused, or rolled back because it failed. */
@@ -70,18 +73,11 @@ function stoppedUpdate(
   const isAutoRolledBack = isRollback(service) && !isPaused(service) && previousSpec === undefined;
   if (!isPaused(service) && !isAutoRolledBack) return [];
   if (isAutoRolledBack && isUndone(view, service, updateStatus?.startedAt)) return [];
-  const tasks = slots
-    .flatMap((slot) => slot.tasks)
-    .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt);
-  // Select the tasks of the version that failed: the present one if the update is paused, and the others after an automatic rollback.
-  const failedVersionTasks = tasks.filter(
-    (task) => (task.specVersion === specVersion) !== isAutoRolledBack,
-  );
-  // A slot in a restart loop soon drops the task that stopped the update from its history.
-  const failed =
-    lastFailure(failedVersionTasks.filter(({ byUpdate }) => byUpdate === true)) ??
-    lastFailure(failedVersionTasks);
-  // a failed check or job leaves no failed task of the service
+  // After an automatic rollback, the present spec is the old version again. In a paused update, it is the version that failed.
+  const isOfFailedVersion = (task: Task): boolean =>
+    isAutoRolledBack ? task.specVersion !== specVersion : task.specVersion === specVersion;
+  const failed = failureBehindUpdate(slots, isOfFailedVersion);
+  // If a check or a job has stopped the update, the service has no failed task.
   const cause = failed ? failureText(failed) : `Its status is "${updateStatus?.message}"`;
   const updated = slots.filter(
     (slot) =>
@@ -103,6 +99,20 @@ function stoppedUpdate(
   }
   const what = `${isRollback(service) ? 'rollback' : 'update'} stopped at ${updated.length} of ${slots.length}`;
   return [{ ...found, ...action, what, why: `${cause}. ${advice}` }];
+}
+
+/** Returns the failed task that best explains why an update stopped. */
+function failureBehindUpdate(
+  slots: readonly Slot[],
+  isOfFailedVersion: (task: Task) => boolean,
+): Task | undefined {
+  const tasks = slots
+    .flatMap((slot) => slot.tasks)
+    .sort((a, b) => a.meta.updatedAt - b.meta.updatedAt)
+    .filter(isOfFailedVersion);
+  const createdByUpdate = tasks.filter(({ byUpdate }) => byUpdate === true);
+  // A slot in a restart loop soon drops the update's own task from its history, and then a later task has to stand in for it.
+  return lastFailure(createdByUpdate) ?? lastFailure(tasks);
 }
 
 function updateAdvice(view: View, service: Service, isAutoRolledBack: boolean): Advice {
@@ -169,17 +179,10 @@ function exitProblems(
         status.state === 'complete' &&
         (hasRoutesOrPorts || meta.updatedAt - runningAt >= longRunMs),
     );
+  const found: Found = { ...identityOf(service), kind: 'service-exited', what, why: remedy };
+  if (!exitedServer) return [{ ...found, severity: 'notice' }];
   const isDown = !slots.some((slot) => isWorking(view, slot, now));
-  return [
-    {
-      ...identityOf(service),
-      kind: 'service-exited',
-      what,
-      why: remedy,
-      ...(exitedServer
-        ? { ...(isDown && outage(service)), since: exitedServer.meta.updatedAt }
-        : { severity: 'notice' }),
-      ...(exitedServer && { alertText: `${failureText(exitedServer)}. ${remedy}` }),
-    },
-  ];
+  const outageFields = isDown ? outage(service) : {};
+  const alertText = `${failureText(exitedServer)}. ${remedy}`;
+  return [{ ...found, ...outageFields, since: exitedServer.meta.updatedAt, alertText }];
 }

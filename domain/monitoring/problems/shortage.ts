@@ -17,6 +17,12 @@ import { isLacking, isWorking } from './slots.ts';
 import { counted, listed } from '../../common/words.ts';
 import { downSubject, type Found, namesMax, problemGraceMs } from './problem.ts';
 
+/*
+ * Reports services that run fewer replicas than they should, in two steps. `shortageOf` counts the missing replicas of one service, and
+ * finds their most frequent cause. `shortageProblems` then merges the services with the same cause into one problem, so that one outage
+ * is not reported once for every service.
+ */
+
 /** A service that has had too few tasks for a while. */
 export interface Shortage {
   readonly service: Service;
@@ -24,11 +30,11 @@ export interface Shortage {
   readonly wanted: number;
   readonly missing: number;
   readonly since: number;
-  /** `cause` is the text of the most frequent cause, and `concerned` is the number of tasks with that cause. */
+  /** The most frequent cause among the missing replicas. */
   readonly cause: Cause;
-  readonly concerned: number;
-  /** Not texts like `cause`, but the nodes, volumes and services (such as `node/<id>`) whose problems would explain the shortage. */
-  readonly causes: readonly string[];
+  readonly tasksWithCause: number;
+  /** The nodes, volumes and services (such as `node/<id>`) whose own problems would explain the shortage. */
+  readonly explainingSubjects: readonly string[];
 }
 
 /** The words that follow a number of tasks in a message, in the singular and the plural: "is waiting for…", "are waiting for…". */
@@ -36,7 +42,7 @@ interface Cause {
   readonly one: string;
   readonly many: string;
   /** The variant for alerts. It omits the advice in a task's error, which may be to give data up. */
-  readonly safe?: Cause;
+  readonly forAlerts?: Cause;
 }
 const waitsFor = (what: string): Cause => stateCause(`waiting for ${what}`);
 const stateCause = (how: string): Cause => ({ one: `is ${how}`, many: `are ${how}` });
@@ -71,29 +77,20 @@ export function shortageOf(
   const running = slots.filter((slot) => isWorking(view, slot, now)).length;
   // After a scale down, a surplus replica may keep running in place of a replica that waits. Then nothing is missing.
   if (running >= wanted) return undefined;
+  const uncreatedCause =
+    lostNodes.length > 0
+      ? waitsFor('a node that is down')
+      : stateCause('not created yet (requires a leader)');
   const [cause, tasksWithCause] = mostFrequent([
     ...slotsNotRunning.map((slot) => causeOf(view, slot, places)),
-    ...Array<Cause>(uncreatedCount).fill(
-      lostNodes.length > 0
-        ? waitsFor('a node that is down')
-        : stateCause('not created yet (requires a leader)'),
-    ),
+    ...Array<Cause>(uncreatedCount).fill(uncreatedCause),
   ]);
   const missing = slotsNotRunning.length + uncreatedCount;
   const explainingSubjects = [
     ...lostNodes.map(({ id }) => `node/${id}`),
     ...slotsNotRunning.flatMap((slot) => explainingSubjectsOf(view, slot)),
   ];
-  return {
-    service,
-    running,
-    wanted,
-    missing,
-    since,
-    cause,
-    concerned: tasksWithCause,
-    causes: explainingSubjects,
-  };
+  return { service, running, wanted, missing, since, cause, tasksWithCause, explainingSubjects };
 }
 
 /**
@@ -149,14 +146,17 @@ function causeOf(view: View, slot: Slot, places: PlaceSearch): Cause {
   }
   const { state, err } = task.status;
   const volume = awaitedVolume(view, task);
-  const safe = volume && { safe: waitsFor(volume.text) };
+  const alertVariant = volume && { forAlerts: waitsFor(volume.text) };
   if (task.nodeId === '' && task.awaitedNodeId && isRebooting(view.node(task.awaitedNodeId)))
     return waitsFor(`the reboot of node ${hostOfNode(view, task.awaitedNodeId)}`);
   if (state === 'pending' && err !== undefined)
-    return { ...waitsFor(places.missingFor(task)), ...safe };
+    return { ...waitsFor(places.missingFor(task)), ...alertVariant };
   if (state === 'new' && err !== undefined) return waitsFor(`an address: ${err}`);
   if (task.nodeId !== '' && !isNodeUp(view, task.nodeId))
-    return { ...stateCause(`on node ${hostOfNode(view, task.nodeId)}, which is down`), ...safe };
+    return {
+      ...stateCause(`on node ${hostOfNode(view, task.nodeId)}, which is down`),
+      ...alertVariant,
+    };
   if (isUnhealthy(task)) return { one: 'fails its health check', many: 'fail their health checks' };
   const last = lastExitText(slot);
   if (task.desired === 'ready' || isTerminal(state))
@@ -177,13 +177,16 @@ export function shortageProblems(shortages: readonly Shortage[]): readonly Found
 }
 
 function problemOf(group: readonly Shortage[]): Found {
-  const sum = (of: 'missing' | 'concerned' | 'running' | 'wanted'): number =>
-    group.reduce((total, shortage) => total + shortage[of], 0);
+  const sum = (field: 'missing' | 'tasksWithCause' | 'running' | 'wanted'): number =>
+    group.reduce((total, shortage) => total + shortage[field], 0);
   const names = group.map(({ service }) => service.spec.Name).sort();
   const isOne = group.length === 1;
-  const tasksWithCause = sum('concerned');
-  const textOf = (cause: Cause | undefined): string =>
-    `${isOne ? '' : `${listed(names, namesMax)}. `}${counted(tasksWithCause, 'task')} ${cause?.[tasksWithCause === 1 ? 'one' : 'many']}.`;
+  const tasksWithCause = sum('tasksWithCause');
+  const textOf = (cause: Cause | undefined): string => {
+    const serviceList = isOne ? '' : `${listed(names, namesMax)}. `;
+    const predicate = tasksWithCause === 1 ? cause?.one : cause?.many;
+    return `${serviceList}${counted(tasksWithCause, 'task')} ${predicate}.`;
+  };
   const { cause } = group[0] ?? {};
   const down = group.flatMap(({ service, running }) => (running === 0 ? service.id : []));
   return {
@@ -192,11 +195,11 @@ function problemOf(group: readonly Shortage[]): Found {
     what: `${isOne ? 'has' : 'have'} ${sum('running')}/${sum('wanted')} replicas running`,
     since: Math.min(...group.map(({ since }) => since)),
     why: textOf(cause),
-    ...(cause?.safe && { alertText: textOf(cause.safe) }),
+    ...(cause?.forAlerts && { alertText: textOf(cause.forAlerts) }),
     ...(down.length > 0 && { severity: 'critical' }),
     ...(!isOne && { next: 'docker service ls' }),
     subjects: [...group.map(({ service }) => `service/${service.id}`), ...down.map(downSubject)],
-    causes: group.flatMap(({ causes }) => causes),
+    causes: group.flatMap(({ explainingSubjects }) => explainingSubjects),
     ids: group.map(({ service }) => service.id),
     missing: sum('missing'),
   };

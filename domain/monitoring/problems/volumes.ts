@@ -1,7 +1,7 @@
 import { isDown, isOutdated } from '../../model/node-state.ts';
 import type { Node, Service } from '../../model/objects.ts';
 import { isWaiting } from '../../model/task-phase.ts';
-import type { VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
+import type { MoveMark, VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
 import { failureText } from '../../orchestration/planners/failure.ts';
 import { shellWord } from '../../common/shell.ts';
 import { homesOf } from '../../store/homes.ts';
@@ -34,57 +34,91 @@ const isAway = (node: Node | undefined): boolean => isDown(node) && !isOutdated(
  * A volume's `home` record lists its copies on the nodes, and its homes are the copies that tasks use.
  */
 export const volumeProblems = (view: View): readonly Found[] =>
-  [...view.list('home')].flatMap((home) => {
-    const { id } = home;
-    const displayName = volumeDisplayName(id);
-    const common = { name: `volume ${displayName}`, volume: id };
-    const live = homesOf(home);
-    const lost = live.find(
-      (copy) =>
-        (copy.state === 'missing' || isAway(view.node(copy.nodeId))) &&
-        presentUsers(view, id, copy).length > 0,
-    );
-    // Copies on a network file system have the same data, so none of them is left behind. A home without a data ID has not been
-    // measured yet, and is left out of that check.
-    const mayHaveOtherData = (copy: VolumeCopy): boolean =>
-      !areOnNetwork([copy, ...live.filter(({ dataId }) => dataId !== undefined)]);
-    // Data is left behind if a replica has continued elsewhere without it (`leftBy`), or if a node has an unused copy from before natswarm.
-    const leftBehind =
-      home.copies.filter(({ leftBy }) => leftBy).find(mayHaveOtherData) ??
-      (live.length > 0 && !lost ? foundCopies(home).find(mayHaveOtherData) : undefined);
-    const found: Found[] = [];
-    if (lost)
-      found.push({
-        ...common,
-        kind: 'volume-unavailable',
-        what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
-        why: `The ${homeProblem(view, id, lost)}. ${view.node(lost.nodeId) ? '' : removedNote}`.trim(),
-        alertText: lossText(view, home, lost),
-        subjects: [volumeSubject(displayName)],
-        causes: [`node/${lost.nodeId}`],
-      });
-    const outdated = live.find(isOutdatedCopy);
-    if (outdated && !lost)
-      found.push({
-        ...common,
-        kind: 'volume-unavailable',
-        what: `is outdated on ${hostOfCopy(view, outdated)}`,
-        why: `The ${outdatedProblem(view, id, outdated)}.`,
-        alertText: `It was moved to node ${outdated.mark.hostname}, which has newer data than the swarm's state knows of. Run natswarm doctor.`,
-        subjects: [volumeSubject(displayName)],
-      });
-    if (leftBehind) {
-      const host = hostOfCopy(view, leftBehind);
-      found.push({
-        ...common,
-        kind: 'volume-left-behind',
-        what: `has data left behind on ${host}`,
-        why: `${leftBehind.leftBy ?? 'Its service'} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(displayName)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(displayName)}". Compare both first: either step gives one of them up.`,
-        alertText: `${leftBehind.leftBy ?? 'Its service'} uses another copy, and no longer sees this data. Compare both before you change anything.`,
-      });
-    }
-    return found;
-  });
+  [...view.list('home')].flatMap((home) => problemsOfVolume(view, home));
+
+function problemsOfVolume(view: View, home: VolumeHome): readonly Found[] {
+  const homes = homesOf(home);
+  const lost = homes.find((copy) => isLostButNeeded(view, home, copy));
+  const outdated = homes.find(isOutdatedCopy);
+  const leftBehind = leftBehindCopy(home, lost);
+  const found: Found[] = [];
+  if (lost) found.push(lostVolume(view, home, lost));
+  else if (outdated) found.push(outdatedVolume(view, home, outdated));
+  if (leftBehind) found.push(dataLeftBehind(view, home, leftBehind));
+  return found;
+}
+
+/** Reports whether a replica needs this copy, although it is missing on its node or its node is away. */
+function isLostButNeeded(view: View, { id }: VolumeHome, copy: VolumeCopy): boolean {
+  const isLost = copy.state === 'missing' || isAway(view.node(copy.nodeId));
+  return isLost && presentUsers(view, id, copy).length > 0;
+}
+
+/**
+ * Returns a copy whose data no task sees any more, if there is one.
+ * @param lost The volume's home that is missing or unreachable, if any.
+ */
+function leftBehindCopy(home: VolumeHome, lost: VolumeCopy | undefined): VolumeCopy | undefined {
+  const homes = homesOf(home);
+  // Copies on a network file system have the same data, so none of them is left behind. A home without a data ID has not been
+  // measured yet, and is left out of that check.
+  const mayHaveOtherData = (copy: VolumeCopy): boolean =>
+    !areOnNetwork([copy, ...homes.filter(({ dataId }) => dataId !== undefined)]);
+  // `leftBy` names a replica that has continued on another node without this copy.
+  const leftByReplica = home.copies.find((copy) => copy.leftBy && mayHaveOtherData(copy));
+  if (leftByReplica) return leftByReplica;
+  if (homes.length === 0 || lost) return undefined;
+  // Tasks use a working home, and another node has an unused copy from before natswarm.
+  return foundCopies(home).find(mayHaveOtherData);
+}
+
+/** Returns the fields that name the volume in its problems. */
+const identityOf = ({ id }: VolumeHome): { name: string; volume: string } => ({
+  name: `volume ${volumeDisplayName(id)}`,
+  volume: id,
+});
+
+function lostVolume(view: View, home: VolumeHome, lost: VolumeCopy): Found {
+  const note = view.node(lost.nodeId) ? '' : removedNote;
+  return {
+    ...identityOf(home),
+    kind: 'volume-unavailable',
+    what: lost.state === 'missing' ? 'is missing' : 'is unavailable',
+    why: `The ${homeProblem(view, home.id, lost)}. ${note}`.trim(),
+    alertText: lossText(view, home, lost),
+    subjects: [volumeSubject(volumeDisplayName(home.id))],
+    causes: [`node/${lost.nodeId}`],
+  };
+}
+
+/** Builds the problem for a home whose disk has a `mark`, which says that the data was moved to another node. */
+function outdatedVolume(
+  view: View,
+  home: VolumeHome,
+  outdated: VolumeCopy & { readonly mark: MoveMark },
+): Found {
+  return {
+    ...identityOf(home),
+    kind: 'volume-unavailable',
+    what: `is outdated on ${hostOfCopy(view, outdated)}`,
+    why: `The ${outdatedProblem(view, home.id, outdated)}.`,
+    alertText: `It was moved to node ${outdated.mark.hostname}, which has newer data than the swarm's state knows of. Run natswarm doctor.`,
+    subjects: [volumeSubject(volumeDisplayName(home.id))],
+  };
+}
+
+function dataLeftBehind(view: View, home: VolumeHome, copy: VolumeCopy): Found {
+  const displayName = volumeDisplayName(home.id);
+  const host = hostOfCopy(view, copy);
+  const user = copy.leftBy ?? 'Its service';
+  return {
+    ...identityOf(home),
+    kind: 'volume-left-behind',
+    what: `has data left behind on ${host}`,
+    why: `${user} uses another copy. Return to this one with "natswarm volume adopt ${shellWord(displayName)} --node ${shellWord(host)}", or discard it with "natswarm volume prune ${shellWord(displayName)}". Compare both first: either step gives one of them up.`,
+    alertText: `${user} uses another copy, and no longer sees this data. Compare both before you change anything.`,
+  };
+}
 
 /** Returns the alert text for a copy that is missing or unreachable. It never advises a step that gives data up. */
 function lossText(view: View, home: VolumeHome, copy: VolumeCopy): string {
