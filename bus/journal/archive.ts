@@ -64,20 +64,24 @@ const generation = 0;
  *
  * A "record" is one transaction of the state log, identified by its index. An "item" is an event from a record. An "entry" is a batch of
  * the items of consecutive records, and a file is a sequence of entries.
+ *
+ * Writing: `add` collects items, `#save` queues them as one entry within a second, and `#write` appends that to the open file. A file is
+ * closed when it is full or old, and the oldest files are removed at the limits for size and age.
+ * Reading: `read` finds the file that covers a position, and returns one page from it. Reads are paced to leave CPU time for commands.
  */
 export class FileArchive<T extends PlacedChange> implements Archive<T> {
   readonly #options: ArchiveOptions;
   /** The oldest first. */
   #files: readonly ArchiveFile[] = [];
   /** The open file, and the last record in it. */
-  #open: { readonly writer: FrameWriter; readonly file: ArchiveFile; upTo: number } | undefined;
+  #current: { readonly writer: FrameWriter; readonly file: ArchiveFile; upTo: number } | undefined;
   /** Items that were added but are not queued for writing yet. */
   #unsaved: T[] = [];
   /** The index of the last record that `#save` has handled. */
   #savedUpTo: number;
   /** The index of the last record that was added. */
-  #upTo: number;
-  #timer: NodeJS.Timeout | undefined;
+  #addedUpTo: number;
+  #saveTimer: NodeJS.Timeout | undefined;
   #entriesWaiting = 0;
   /** Writes run one after the other, and so do reads; these promises never reject. */
   #writing: Promise<void> = Promise.resolve();
@@ -90,7 +94,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
     const { dir, index, onFault } = options;
     this.#options = options;
     this.#savedUpTo = index;
-    this.#upTo = index;
+    this.#addedUpTo = index;
     try {
       const files = filesIn(dir);
       this.#files = files.filter(({ after }) => after < index);
@@ -102,11 +106,11 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   }
 
   add(items: readonly T[], index: number): void {
-    this.#upTo = index;
+    this.#addedUpTo = index;
     // The index of a record without items is saved too. Otherwise the record would look like a gap after a crash.
     for (const item of items) this.#unsaved.push(item);
     if (this.#unsaved.length >= itemsUnsavedMax) this.#save();
-    else this.#timer ??= setTimeout(() => this.#save(), saveMs);
+    else this.#saveTimer ??= setTimeout(() => this.#save(), saveMs);
   }
 
   /** Returns the log position at which the file that covers this time begins, or the log's beginning if the archive is younger. */
@@ -115,7 +119,7 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   }
 
   read(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
-    const page = this.#reading.then(() => this.#read(from, max));
+    const page = this.#reading.then(() => this.#timedRead(from, max));
     this.#reading = page.then(pauseAfterRead);
     return page.then(({ found }) => found);
   }
@@ -128,12 +132,14 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   /** Queues the unsaved items for writing, as one entry. If too many entries wait for the disk, it is dropped and becomes a gap. */
   #save(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const entry = { after: this.#savedUpTo, upTo: this.#upTo, items: this.#unsaved };
-    this.#savedUpTo = this.#upTo;
+    clearTimeout(this.#saveTimer);
+    this.#saveTimer = undefined;
+    const entry = { after: this.#savedUpTo, upTo: this.#addedUpTo, items: this.#unsaved };
+    this.#savedUpTo = this.#addedUpTo;
     this.#unsaved = [];
-    if (entry.upTo === entry.after || this.#entriesWaiting === entriesWaitingMax) return;
+    const hasNewRecords = entry.upTo !== entry.after;
+    const isQueueFull = this.#entriesWaiting === entriesWaitingMax;
+    if (!hasNewRecords || isQueueFull) return;
     this.#entriesWaiting += 1;
     this.#writing = this.#writing
       .then(() => this.#write(entry))
@@ -147,13 +153,13 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   async #write(entry: Entry<T>): Promise<void> {
     const { ageMsMax = Number.POSITIVE_INFINITY } = this.#options;
-    // after a dropped entry the next one begins another file, so readers notice the gap
-    const isAfterGap = this.#open?.upTo !== entry.after;
-    if (isAfterGap || ageOf(this.#open?.file) > ageMsMax / filesPerAge) await this.#closeFile();
-    this.#open ??= await this.#openFile(entry);
-    const { writer, file } = this.#open;
+    // The entry after a dropped one begins another file, so that readers notice the gap.
+    const isAfterGap = this.#current?.upTo !== entry.after;
+    if (isAfterGap || ageOf(this.#current?.file) > ageMsMax / filesPerAge) await this.#closeFile();
+    this.#current ??= await this.#openFile(entry);
+    const { writer, file } = this.#current;
     await writer.write(encodeBody(entry, 'msgpack', entryBytesMax));
-    this.#open.upTo = entry.upTo;
+    this.#current.upTo = entry.upTo;
     file.bytes = writer.bytes;
     if (writer.bytes > fileBytesMax) await this.#closeFile();
     await this.#dropOldest();
@@ -172,24 +178,26 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   }
 
   async #closeFile(): Promise<void> {
-    const open = this.#open;
-    this.#open = undefined;
+    const open = this.#current;
+    this.#current = undefined;
     await open?.writer.close();
   }
 
+  /** Removes the oldest files until the archive is within its limits. The newest file always stays. */
   async #dropOldest(): Promise<void> {
     const { bytesMax, ageMsMax = Number.POSITIVE_INFINITY } = this.#options;
     let bytes = this.#files.reduce((sum, file) => sum + sizeOnDisk(file), 0);
-    // A file has expired once the next file's start is too old, because all its entries precede that.
-    while (this.#files.length > 1 && (bytes > bytesMax || ageOf(this.#files[1]) > ageMsMax)) {
-      const [oldest, ...rest] = this.#files as [ArchiveFile, ...ArchiveFile[]];
-      this.#files = rest;
+    // The oldest file has expired once the next file's start is too old, because all its entries precede that.
+    const hasOldestExpired = (): boolean => ageOf(this.#files[1]) > ageMsMax;
+    while (this.#files.length > 1 && (bytes > bytesMax || hasOldestExpired())) {
+      const [oldest, ...newer] = this.#files as [ArchiveFile, ...ArchiveFile[]];
+      this.#files = newer;
       bytes -= sizeOnDisk(oldest);
       await this.#remove(oldest.name);
     }
   }
 
-  async #read(from: RecordPlace, max: number): Promise<Reading<T>> {
+  async #timedRead(from: RecordPlace, max: number): Promise<Reading<T>> {
     const began = performance.now();
     const found = await this.#pageAfter(from, max);
     return { found, ms: performance.now() - began };
@@ -197,14 +205,15 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
 
   /** Returns the next page from the file that covers `from`. If that has no more, it returns an empty page that leads to the next file. */
   async #pageAfter(from: RecordPlace, max: number): Promise<ArchivePage<T> | undefined> {
-    const at = this.#files.findLastIndex((file) => isKnownFrom(file.after, from));
-    const file = this.#files[at];
-    const next = this.#files[at + 1];
+    const position = this.#files.findLastIndex((file) => isKnownFrom(file.after, from));
+    const file = this.#files[position];
+    const nextFile = this.#files[position + 1];
     const page = file && (await this.#pageOf(file, from, max));
-    if (page !== undefined || next === undefined) return page;
+    if (page !== undefined) return page;
+    if (nextFile === undefined) return undefined;
     // There is a gap unless the next file begins exactly where the reader is.
-    const isWhole = file !== undefined && next.after === from.after;
-    return { items: [], next: { after: next.after }, isWhole };
+    const isWhole = file !== undefined && nextFile.after === from.after;
+    return { items: [], next: { after: nextFile.after }, isWhole };
   }
 
   /** Returns up to `max` of the file's items after `from`, or undefined if the file has nothing after that position. */
@@ -215,13 +224,14 @@ export class FileArchive<T extends PlacedChange> implements Archive<T> {
   ): Promise<ArchivePage<T> | undefined> {
     const entries = await this.#entriesOf(file);
     const items = entries.flatMap((entry) => entry.items).filter((item) => isAfter(item, from));
-    const last = items[max - 1];
-    if (last !== undefined && items.length > max)
-      return { items: items.slice(0, max), next: recordPlaceOf(last), isWhole: true };
+    const lastOfFullPage = items[max - 1];
+    if (lastOfFullPage !== undefined && items.length > max)
+      return { items: items.slice(0, max), next: recordPlaceOf(lastOfFullPage), isWhole: true };
     const upTo = entries.at(-1)?.upTo ?? file.after;
     // An empty page is still useful if it advances the reader: past records without items, or from within a record (`part`) to its end.
-    const hasProgress =
-      items.length > 0 || upTo > from.after || (upTo === from.after && from.part !== undefined);
+    const passesRecords = upTo > from.after;
+    const finishesRecord = upTo === from.after && from.part !== undefined;
+    const hasProgress = items.length > 0 || passesRecords || finishesRecord;
     return hasProgress ? { items, next: { after: upTo }, isWhole: true } : undefined;
   }
 

@@ -17,10 +17,10 @@ export interface JournalOptions {
   readonly generation: number;
 }
 
-/** A file of records. `last` is the last whole record's sequence, 0 without any. */
+/** A file of records. `lastSeq` is the last whole record's sequence, 0 without any. */
 interface Segment {
   readonly file: string;
-  last: number;
+  lastSeq: number;
 }
 
 const frameBytes = 1024 * 1024;
@@ -30,17 +30,20 @@ const segmentName = /^segment-(\d{10})$/;
  * A manager's encrypted journal: a checkpoint (a snapshot of the state), and segment files with the log records after the checkpoint.
  * The state log is durable without the journal, so the journal is written in batches and commits do not wait for it. Records that a crash
  * cuts off are read from the log again.
+ *
+ * Life cycle: `load` is called once, first. Then `append` buffers records, `flush` writes the buffer to the newest segment, and
+ * `checkpoint` replaces the segments with a new snapshot. `close` writes what is left.
  */
 export class FileJournal implements Journal {
   readonly #options: JournalOptions;
   /** Oldest first; the one that is written is the last. */
   #segments: Segment[] = [];
   #writer: FrameWriter | undefined;
-  #nextNumber = 0;
+  #nextSegmentNumber = 0;
   #loaded = false;
   #closed = false;
   /** The last sequence appended or loaded. While it is undefined, a record with any sequence is accepted. */
-  #last: number | undefined;
+  #lastSeq: number | undefined;
   #buffer: LogRecord[] = [];
   #bufferBytes = 0;
   /** The file operations run one after the other; this promise never rejects. */
@@ -61,7 +64,7 @@ export class FileJournal implements Journal {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     try {
       const checkpoint = await readCheckpoint({ file: this.#checkpointFile(), key, generation });
-      this.#last = checkpoint?.seq;
+      this.#lastSeq = checkpoint?.seq;
       const records = await this.#loadSegments();
       return checkpoint === undefined ? { records } : { checkpoint, records };
     } catch (error) {
@@ -74,11 +77,11 @@ export class FileJournal implements Journal {
   /** Buffers a record for the next flush. Throws `JournalError` if the buffer is full or the record is out of sequence. */
   append(record: LogRecord): void {
     assert(this.#loaded && !this.#closed, 'the journal is not open');
-    if (this.#last !== undefined && record.seq !== this.#last + 1)
-      throw new JournalError(`record ${record.seq} does not follow ${this.#last}`);
+    if (this.#lastSeq !== undefined && record.seq !== this.#lastSeq + 1)
+      throw new JournalError(`record ${record.seq} does not follow ${this.#lastSeq}`);
     if (this.#bufferBytes + recordBytes(record) > limits.journalBufferBytesMax)
       throw new JournalError('the journal write buffer is full: the disk is too slow');
-    this.#last = record.seq;
+    this.#lastSeq = record.seq;
     this.#buffer.push(record);
     this.#bufferBytes += recordBytes(record);
   }
@@ -96,7 +99,8 @@ export class FileJournal implements Journal {
       await this.#endSegment();
       const { key, generation } = this.#options;
       await writeCheckpoint({ file: this.#checkpointFile(), key, generation }, checkpoint);
-      if (this.#last === undefined || checkpoint.seq > this.#last) this.#last = checkpoint.seq;
+      if (this.#lastSeq === undefined || checkpoint.seq > this.#lastSeq)
+        this.#lastSeq = checkpoint.seq;
       await this.#dropSegments(checkpoint.seq);
     });
   }
@@ -115,6 +119,7 @@ export class FileJournal implements Journal {
     return done;
   }
 
+  /** Writes the buffered records frame by frame. After a failure, the unwritten ones return to the front of the buffer. */
   async #writeBuffer(): Promise<void> {
     const records = this.#buffer;
     this.#buffer = [];
@@ -147,15 +152,15 @@ export class FileJournal implements Journal {
     if (isNew) await syncDir(this.#options.dir);
     const segment = this.#segments.at(-1);
     assert(segment, 'the journal has no open segment');
-    segment.last = records.at(-1)?.seq ?? segment.last;
+    segment.lastSeq = records.at(-1)?.seq ?? segment.lastSeq;
   }
 
   async #beginSegment(): Promise<FrameWriter> {
     const { dir, key, generation } = this.#options;
-    const number = String(this.#nextNumber++).padStart(10, '0');
+    const number = String(this.#nextSegmentNumber++).padStart(10, '0');
     const file = join(dir, `segment-${number}`);
     const writer = await FrameWriter.create({ file, kind: 'segment', key, generation });
-    this.#segments.push({ file, last: 0 });
+    this.#segments.push({ file, lastSeq: 0 });
     return writer;
   }
 
@@ -167,9 +172,9 @@ export class FileJournal implements Journal {
 
   /** Removes the segment files that have no records after `seq`. */
   async #dropSegments(seq: number): Promise<void> {
-    for (const { file } of this.#segments.filter(({ last }) => last <= seq))
+    for (const { file } of this.#segments.filter(({ lastSeq }) => lastSeq <= seq))
       await rm(file, { force: true });
-    this.#segments = this.#segments.filter(({ last }) => last > seq);
+    this.#segments = this.#segments.filter(({ lastSeq }) => lastSeq > seq);
   }
 
   async #loadSegments(): Promise<readonly LogRecord[]> {
@@ -177,17 +182,13 @@ export class FileJournal implements Journal {
     const names = (await readdir(dir)).filter((name) => segmentName.test(name)).sort();
     const records: LogRecord[] = [];
     for (const name of names) {
-      this.#nextNumber = Number(segmentName.exec(name)?.[1]) + 1;
-      const segment = { file: join(dir, name), last: 0 };
+      this.#nextSegmentNumber = Number(segmentName.exec(name)?.[1]) + 1;
+      const segment = { file: join(dir, name), lastSeq: 0 };
       this.#segments.push(segment);
-      for await (const frame of readFrames({
-        file: segment.file,
-        kind: 'segment',
-        key,
-        generation,
-      }))
+      const frames = readFrames({ file: segment.file, kind: 'segment', key, generation });
+      for await (const frame of frames)
         for (const record of decodeRecords(frame, segment.file)) {
-          segment.last = record.seq;
+          segment.lastSeq = record.seq;
           this.#loadRecord(record, segment.file, records);
         }
     }
@@ -196,12 +197,12 @@ export class FileJournal implements Journal {
 
   /** Adds a record to `records` unless it is already covered. Throws on a gap, which means that records were lost. */
   #loadRecord(record: LogRecord, file: string, records: LogRecord[]): void {
-    if (this.#last !== undefined && record.seq <= this.#last) return;
-    if (this.#last !== undefined && record.seq !== this.#last + 1)
+    if (this.#lastSeq !== undefined && record.seq <= this.#lastSeq) return;
+    if (this.#lastSeq !== undefined && record.seq !== this.#lastSeq + 1)
       throw new JournalError(
-        `records ${this.#last + 1} to ${record.seq - 1} are missing before ${file}`,
+        `records ${this.#lastSeq + 1} to ${record.seq - 1} are missing before ${file}`,
       );
-    this.#last = record.seq;
+    this.#lastSeq = record.seq;
     records.push(record);
   }
 

@@ -17,16 +17,15 @@ export function encodeRecords(records: readonly LogRecord[]): Buffer {
 
 /** Yields the records of a frame, which share the payload's memory. `file` is only used in the message of a `JournalError`. */
 export function* decodeRecords(payload: Buffer, file: string): Generator<LogRecord, void> {
-  for (let at = 0; at < payload.length;) {
-    // `end` is 0 if not even the record's header fits into the payload.
-    const end = at + headBytes > payload.length ? 0 : at + headBytes + payload.readUInt32BE(at + 8);
-    if (end === 0 || end > payload.length)
-      throw new JournalError(`${file} contains a malformed frame`);
-    yield {
-      seq: Number(payload.readBigUInt64BE(at)),
-      data: payload.subarray(at + headBytes, end),
-    };
-    at = end;
+  const malformed = (): JournalError => new JournalError(`${file} contains a malformed frame`);
+  let at = 0;
+  while (at < payload.length) {
+    const dataStart = at + headBytes;
+    if (dataStart > payload.length) throw malformed();
+    const dataEnd = dataStart + payload.readUInt32BE(at + 8);
+    if (dataEnd > payload.length) throw malformed();
+    yield { seq: Number(payload.readBigUInt64BE(at)), data: payload.subarray(dataStart, dataEnd) };
+    at = dataEnd;
   }
 }
 

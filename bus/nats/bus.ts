@@ -113,8 +113,7 @@ export class BusConnection implements Bus {
   #admit(message: Msg, handler: (message: BusMessage) => void, options: SubscribeOptions): void {
     const admission = options.admits?.(message.subject, sizeOf(message)) ?? 'accept';
     if (admission === 'accept') this.#deliver(message, handler, options);
-    else if (admission !== 'drop' && subjects.isAllowedReply(message.subject, message.reply ?? ''))
-      message.respond(encodeBody({ ok: false, error: admission.refusal }, 'json'));
+    else if (admission !== 'drop') refuseUnread(message, admission.refusal);
   }
 
   /** Decodes a message and calls the handler. It catches all errors, because the library would stop reading from the connection. */
@@ -128,29 +127,35 @@ export class BusConnection implements Bus {
       handler(this.#read(message, bytesMax));
     } catch (error) {
       this.#onError(error as Error, message.subject);
-      if (error instanceof CodecError) refuse(message, error);
+      if (error instanceof CodecError) refuseUndecodable(message, error);
     }
   }
 
+  /** Decodes a message. A request also gets the function that responds to it. Throws `CodecError`. */
   #read(message: Msg, bytesMax?: number): BusMessage {
-    // headers count too: they are parsed only if they are short
+    // The size is checked first and includes the headers, so that oversized headers are never parsed.
     if (bytesMax !== undefined && sizeOf(message) > bytesMax) throw tooLarge(bytesMax);
     const encoding = encodingOfMessage(message);
     const decoded = { subject: message.subject, body: decodeBody(message.data, encoding) };
     if (!isRequest(message)) return decoded;
-    const headersOut = encoding === 'msgpack' ? { headers: msgpackHeader() } : {};
-    const onError = (error: Error): void => this.#onError(error, message.subject);
-    const reply = (body: unknown): void => {
-      try {
-        message.respond(encodeResponse(message.subject, body, encoding, onError), headersOut);
-      } catch (error) {
-        onError(error as Error);
-      }
-    };
+    const reply = this.#replyFunction(message, encoding);
     const traceparent = message.headers?.get('traceparent') ?? '';
     // The reply subject of a JSON request is passed on, so that another manager can respond in this one's place.
     const inbox = encoding === 'json' ? message.reply : undefined;
     return { ...decoded, reply, ...(inbox && { inbox }), ...(traceparent && { traceparent }) };
+  }
+
+  /** Returns a function that responds to a request in the request's encoding. It reports errors instead of throwing them. */
+  #replyFunction(request: Msg, encoding: Encoding): (body: unknown) => void {
+    const options = encoding === 'msgpack' ? { headers: msgpackHeader() } : {};
+    const onError = (error: Error): void => this.#onError(error, request.subject);
+    return (body) => {
+      try {
+        request.respond(encodeResponse(request.subject, body, encoding, onError), options);
+      } catch (error) {
+        onError(error as Error);
+      }
+    };
   }
 }
 
@@ -164,14 +169,22 @@ function requireAllowedReplySubject(
   message: Msg,
   mayRespondTo: SubscribeOptions['mayRespondTo'],
 ): void {
+  if (!isRequest(message)) return;
   const { subject, reply = '' } = message;
   const isInbox = subjects.isAllowedReply(subject, reply);
-  if (isRequest(message) && !(isInbox && mayRespondTo?.(subjects.inboxOwner(reply)) !== false))
+  const isAllowed = isInbox && mayRespondTo?.(subjects.inboxOwner(reply)) !== false;
+  if (!isAllowed)
     throw new BusError('refused', `reply subject not allowed: ${reply.slice(0, 100)}`);
 }
 
+/** Responds with the refusal of the `admits` check, provided that the message has an allowed reply subject. */
+function refuseUnread(message: Msg, refusal: WireFault): void {
+  if (subjects.isAllowedReply(message.subject, message.reply ?? ''))
+    message.respond(encodeBody({ ok: false, error: refusal }, 'json'));
+}
+
 /** Responds to an undecodable request with an error. It uses JSON, which every sender can read. */
-function refuse(message: Msg, { message: reason }: CodecError): void {
+function refuseUndecodable(message: Msg, { message: reason }: CodecError): void {
   if (!isRequest(message)) return;
   const error: WireFault = {
     code: 'InvalidArgument',

@@ -11,6 +11,14 @@ import { firstToEnd } from '../../lib/scopes.ts';
 import { firstGreeting } from './lifeline.ts';
 import { authenticatorOf } from './users.ts';
 
+/*
+ * Opens connections to the bus. `Dialer` repeats these steps until one connection succeeds:
+ * 1. It chooses a server: the next in turn or, among remote servers, the first that is reachable.
+ * 2. It lets the NATS client library connect to that server.
+ * 3. After a failure it pauses. `DialPace` computes the pause, and backs off while the servers are overloaded.
+ * `patchConnection` then works around three weaknesses of the library on the new connection.
+ */
+
 /** PEM texts of a node's identity and of the roots it trusts. */
 export interface BusTls {
   readonly cert: string;
@@ -60,9 +68,8 @@ export class Dialer {
   readonly #tls: object;
   #servers: readonly string[];
   /** The server to try next; nodes begin at different ones. */
-  #next = Math.floor(Math.random() * 1_000);
-  /** Consecutive attempts that timed out. */
-  #timeouts = 0;
+  #nextServerIndex = Math.floor(Math.random() * 1_000);
+  #consecutiveTimeouts = 0;
 
   /** Creates a dialer that reports every failed attempt to `onError`. */
   constructor(options: DialOptions, onError: (error: Error) => void) {
@@ -84,7 +91,7 @@ export class Dialer {
   /** Starts with this server the next time. */
   prefer(server: string): void {
     const index = this.#servers.indexOf(server);
-    if (index >= 0) this.#next = index;
+    if (index >= 0) this.#nextServerIndex = index;
   }
 
   /**
@@ -94,22 +101,20 @@ export class Dialer {
   async connect(signal: AbortSignal, pauseFirst: boolean): Promise<NatsConnection> {
     if (pauseFirst) await pause(systemClock, this.#pace.next(), signal);
     else this.#pace.start();
-    for (let usesLibraryRetry = false; ;) {
+    let usesLibraryRetry = false;
+    for (;;) {
       signal.throwIfAborted();
       try {
         const connection = await this.#attempt(usesLibraryRetry, signal);
         this.#pace.reset();
-        this.#timeouts = 0;
-        const socket = socketOf(connection);
-        keepErrorListener(socket);
-        coalesceWrites(socket);
-        failFlushesAtEnd(connection);
+        this.#consecutiveTimeouts = 0;
+        patchConnection(connection);
         return connection;
       } catch (error) {
         signal.throwIfAborted();
         this.#onError(error as Error);
         const isTimeout = error instanceof errors.TimeoutError;
-        this.#timeouts = isTimeout ? this.#timeouts + 1 : 0;
+        this.#consecutiveTimeouts = isTimeout ? this.#consecutiveTimeouts + 1 : 0;
         // A local timeout means that the server accepts connections but stays silent. The library leaks the socket of such an attempt,
         // except in its own retry loop, so the next attempt uses that loop. A remote server has already sent its greeting, and ends a
         // stuck attempt itself.
@@ -127,31 +132,32 @@ export class Dialer {
    * Chooses the server for the next attempt, and advances the round-robin position. A local dialer takes the next server in turn.
    * A remote dialer waits until any server sends its greeting, and reports an error every `reportEveryMs` while no server does.
    */
-  async #choose(signal: AbortSignal): Promise<string | undefined> {
-    const turn = this.#next++;
-    const inTurn = (): readonly string[] => {
+  async #chooseServer(signal: AbortSignal): Promise<string | undefined> {
+    const turn = this.#nextServerIndex++;
+    const serversInTurn = (): readonly string[] => {
       const first = turn % this.#servers.length;
       return [...this.#servers.slice(first), ...this.#servers.slice(0, first)];
     };
     while (this.isRemote) {
       const found = new AbortController();
-      const over = firstToEnd([signal, found.signal]);
-      const greeter = await firstGreeting(inTurn, pause(systemClock, reportEveryMs, over));
+      const searchScope = firstToEnd([signal, found.signal]);
+      const reportDue = pause(systemClock, reportEveryMs, searchScope);
+      const reachableServer = await firstGreeting(serversInTurn, reportDue);
       found.abort();
       signal.throwIfAborted();
-      if (greeter !== undefined) {
+      if (reachableServer !== undefined) {
         this.#pace.start();
-        return greeter;
+        return reachableServer;
       }
       this.#onError(new Error(`cannot reach a manager's bus at ${this.#servers.join(', ')}`));
     }
-    return inTurn()[0];
+    return serversInTurn()[0];
   }
 
-  /** Dials once, or repeatedly if `untilConnected` is set. The signal aborts it at once, and a late connection is closed. */
-  async #attempt(untilConnected: boolean, signal: AbortSignal): Promise<NatsConnection> {
-    const server = await this.#choose(signal);
-    const connecting = this.#dial(server, untilConnected, signal);
+  /** Dials once, or repeatedly if `usesLibraryRetry` is set. The signal aborts it at once, and a late connection is closed. */
+  async #attempt(usesLibraryRetry: boolean, signal: AbortSignal): Promise<NatsConnection> {
+    const server = await this.#chooseServer(signal);
+    const connecting = this.#dial(server, usesLibraryRetry, signal);
     try {
       return await within(signal, connecting);
     } catch (error) {
@@ -167,33 +173,32 @@ export class Dialer {
   #timeoutMs(): number {
     const { connect: limits } = searchMs;
     if (!this.isRemote) return localTimeoutMs;
-    return limits[Math.min(this.#timeouts, limits.length - 1)] ?? localTimeoutMs;
+    return limits[Math.min(this.#consecutiveTimeouts, limits.length - 1)] ?? localTimeoutMs;
   }
 
   #dial(
     server: string | undefined,
-    untilConnected: boolean,
+    usesLibraryRetry: boolean,
     signal: AbortSignal,
   ): Promise<NatsConnection> {
     const { name, user, inboxPrefix } = this.#options;
     return connect({
-      servers: untilConnected || server === undefined ? [...this.#servers] : server,
+      servers: usesLibraryRetry || server === undefined ? [...this.#servers] : server,
       name,
       tls: this.#tls,
       ...(user === undefined ? {} : { authenticator: authenticatorOf(user) }),
       ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
       timeout: this.#options.connectTimeoutMs ?? this.#timeoutMs(),
       reconnect: false,
-      waitOnFirstConnect: untilConnected,
+      waitOnFirstConnect: usesLibraryRetry,
       reconnectDelayHandler: () => 1,
-      reconnectToServer: ([next]) => {
-        // The documented way to end the library's loop before it has connected.
+      reconnectToServer: ([nextServer]) => {
+        // Throwing here is the documented way to end the library's retry loop before it has connected.
         signal.throwIfAborted();
-        return next === undefined || !untilConnected
-          ? null
-          : { server: next, delay: this.#pace.next() };
+        if (nextServer === undefined || !usesLibraryRetry) return null;
+        return { server: nextServer, delay: this.#pace.next() };
       },
-      // the cluster lists the managers, not one server
+      // The list of managers comes from the cluster state, so the addresses that a server announces are ignored.
       ignoreClusterUpdates: true,
       ignoreAuthErrorAbort: true,
       pingInterval: pingIntervalMs,
@@ -216,6 +221,14 @@ function tlsOptions(readPems: () => BusTls): object {
       return cached.context;
     },
   };
+}
+
+/** Applies the workarounds below to a new connection of the client library. */
+function patchConnection(connection: NatsConnection): void {
+  const socket = socketOf(connection);
+  keepErrorListener(socket);
+  coalesceWrites(socket);
+  failFlushesAtEnd(connection);
 }
 
 /** Returns a connection's socket, which the library's types do not expose. */
@@ -276,8 +289,8 @@ export function coalesceWrites(socket: Pick<Writable, 'cork' | 'uncork' | 'write
   });
 }
 
-/** Pause before an attempt to connect, ms: at least `waitMs`, and a random part of the spread. */
-const waitMs = 50;
+/** Pause before an attempt to connect, ms: at least this long, plus a random part of `spreadMs`. */
+const waitMsMin = 50;
 /**
  * The range of the random pause, indexed by the number of consecutive slow attempts (longer than `slowMs`). A quick failure needs no
  * backoff, as it only means that no server listens there. A slow failure means that the server is overloaded. Retrying sooner would
@@ -286,7 +299,7 @@ const waitMs = 50;
 const spreadMs = searchMs.connectSpread;
 const slowMs = 1_000;
 /** The daemon connects to its own server first: until its auth callout is served, no other connection succeeds. */
-const ownWaitMs = 10;
+const daemonWaitMs = 10;
 
 /**
  * Who is connecting: a `daemon` to its own nats-server, the agent of a `manager`, or the agent of a `worker`.
@@ -305,7 +318,9 @@ export class DialPace {
   readonly #caller: DialCaller;
   readonly #now: () => number;
   readonly #random: () => number;
-  #slow = 0;
+  /** The index into `spreadMs`. It rises with each consecutive slow attempt of a worker. */
+  #backoffStep = 0;
+  /** When the latest attempt started, or will start. It is undefined after a success. */
   #dialledAt: number | undefined;
 
   constructor(caller: DialCaller, now = (): number => performance.now(), random = Math.random) {
@@ -318,10 +333,10 @@ export class DialPace {
   next(): number {
     const now = this.#now();
     const isSlow = this.#dialledAt !== undefined && now - this.#dialledAt > slowMs;
-    const slowsDown = isSlow && this.#caller === 'worker';
-    this.#slow = slowsDown ? Math.min(this.#slow + 1, spreadMs.length - 1) : 0;
-    const spread = this.#random() * (spreadMs[this.#slow] ?? 0);
-    const wait = this.#caller === 'daemon' ? ownWaitMs : waitMs + spread;
+    const backsOff = isSlow && this.#caller === 'worker';
+    this.#backoffStep = backsOff ? Math.min(this.#backoffStep + 1, spreadMs.length - 1) : 0;
+    const spread = this.#random() * (spreadMs[this.#backoffStep] ?? 0);
+    const wait = this.#caller === 'daemon' ? daemonWaitMs : waitMsMin + spread;
     this.#dialledAt = now + wait;
     return wait;
   }
@@ -333,7 +348,7 @@ export class DialPace {
 
   /** Resets the backoff after a successful attempt. */
   reset(): void {
-    this.#slow = 0;
+    this.#backoffStep = 0;
     this.#dialledAt = undefined;
   }
 }

@@ -27,31 +27,34 @@ export async function watchForSilence(
 ): Promise<void> {
   while (!connection.isClosed()) {
     await pause(untilTick(systemClock, pingEveryMs));
-    const response = connection.flush().then(
+    // A flush sends a ping and waits for the pong. It fails if the connection closes, which also ends the wait.
+    const pong = connection.flush().then(
       () => true,
-      () => true, // closed
+      () => true,
     );
-    if (await within(silentMs, response)) continue;
-    const greeter = await firstGreeting(servers, response);
-    if (greeter === undefined || (await within(graceMs, response))) continue;
-    onMute(greeter);
+    if (await arrivesWithin(silentMs, pong)) continue;
+    const reachableServer = await firstGreeting(servers, pong);
+    if (reachableServer === undefined) continue;
+    if (await arrivesWithin(graceMs, pong)) continue;
+    onMute(reachableServer);
     return;
   }
 }
 
-/** Returns the first server that sends its greeting, at any time; undefined when `over` resolves before. */
+/** Dials all servers repeatedly, and returns the first that sends its greeting. Returns undefined if `giveUp` resolves before that. */
 export async function firstGreeting(
   servers: () => readonly string[],
-  over: Promise<unknown>,
+  giveUp: Promise<unknown>,
 ): Promise<string | undefined> {
   const end = new AbortController();
   const { promise: greeting, resolve: greeted } = Promise.withResolvers<string>();
-  const settled = Promise.race([greeting, over.then(() => undefined)]);
+  const settled = Promise.race([greeting, giveUp.then(() => undefined)]);
   const close = (): void => end.abort();
   settled.then(close, close);
   for (let tries = 0; !end.signal.aborted; tries++) {
     for (const server of servers()) awaitGreeting(server, end.signal, greeted);
-    await Promise.race([settled, pause(tries < quickTries ? tryEveryMs : trySlowlyEveryMs)]);
+    const pauseMs = tries < quickTries ? tryEveryMs : trySlowlyEveryMs;
+    await Promise.race([settled, pause(pauseMs)]);
   }
   return settled;
 }
@@ -79,7 +82,7 @@ function awaitGreeting(
 }
 
 /** Returns the response, or false after `ms`. It clears its timer, which would wake an idle daemon needlessly, even with `unref`. */
-function within(ms: number, response: Promise<boolean>): Promise<boolean> {
+function arrivesWithin(ms: number, response: Promise<boolean>): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(resolve, ms, false);
     response.finally(() => clearTimeout(timer)).then(resolve, reject);

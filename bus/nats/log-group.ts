@@ -6,7 +6,9 @@ import type { NatsLog } from './log.ts';
 import {
   type ClusterHealth,
   clusterHealth,
+  type Copy,
   peerIdOf,
+  type RaftMember,
   removeServer,
   stepDownStream,
   unsettledReason,
@@ -62,15 +64,16 @@ export class NatsLogGroup implements LogGroup {
     await removeServer(this.#options.system, peer);
   }
 
+  /** Transfers the log's leadership to an up-to-date replica: the one on the node `to`, or any if no node is given. */
   async transferLeadership(to?: string): Promise<void> {
     const { link } = this.#options;
     const { streamLeader, streamReplicas } = await this.#health();
-    if (to !== undefined && nodeOf(streamLeader ?? '') === to) return;
-    const next = streamReplicas.find(
-      ({ name, current, offline }) =>
-        current && !offline && (to === undefined || nodeOf(name) === to),
-    );
-    if (next !== undefined) await stepDownStream(link, next.name);
+    const isAlreadyLeader = to !== undefined && nodeOf(streamLeader ?? '') === to;
+    if (isAlreadyLeader) return;
+    const successor = streamReplicas
+      .filter(({ current, offline }) => current && !offline)
+      .find(({ name }) => to === undefined || nodeOf(name) === to);
+    if (successor !== undefined) await stepDownStream(link, successor.name);
     else if (to !== undefined)
       throw new BusError('refused', `node ${to} has no up-to-date state log replica`);
   }
@@ -103,13 +106,13 @@ function surveyOf(health: ClusterHealth): LogSurvey {
     throw new BusError('no-responder', 'the JetStream cluster has no leader');
   // `unsettled` is why the membership must not be changed now. `unsettledUp` is the same check for only the servers that respond.
   const unsettled = unsettledReason(health, health.metaSize, lagMax);
-  const up = withoutUnresponsive(health);
-  const unsettledUp = unsettledReason(up, up.metaSize, lagMax);
+  const responsive = withoutUnresponsive(health);
+  const unsettledUp = unsettledReason(responsive, responsive.metaSize, lagMax);
   const server = (name: string, peer: string, online: boolean): LogServer => ({
     peer,
     nodeId: nodeOf(name),
     online,
-    copy: copyOn(health, name, peer),
+    copy: replicaStateOn(health, name, peer),
     hasAllRecords: hasAllRecords(health, name, peer),
     lastRecord: lastRecordOn(health, name, peer),
   });
@@ -128,18 +131,16 @@ function surveyOf(health: ClusterHealth): LogSurvey {
 }
 
 /** Returns the state of a server's replica. It is `current` only if both the log's leader and the server itself report little lag. */
-function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['copy'] {
-  const serverCopy = health.copies.find(({ server }) => server === name);
-  const leaderCopy = health.copies.find(({ server }) => server === health.streamLeader);
+function replicaStateOn(health: ClusterHealth, name: string, peer: string): LogServer['copy'] {
   if (name === health.streamLeader) return 'current';
-  const replica = health.streamReplicas.find((member) => member.peer === peer);
-  if (replica === undefined) return 'none';
-  const isCaughtUp = replica.current && !replica.offline && replica.lag <= lagMax;
-  const hasAll =
-    serverCopy !== undefined &&
-    leaderCopy !== undefined &&
-    leaderCopy.last - serverCopy.last <= lagMax;
-  return isCaughtUp && hasAll ? 'current' : 'behind';
+  const follower = followerOf(health, peer);
+  if (follower === undefined) return 'none';
+  const leaderSeesItCurrent = follower.current && !follower.offline && follower.lag <= lagMax;
+  if (!leaderSeesItCurrent) return 'behind';
+  const serverCopy = copyReportedBy(health, name);
+  const leaderCopy = copyReportedBy(health, health.streamLeader);
+  if (serverCopy === undefined || leaderCopy === undefined) return 'behind';
+  return leaderCopy.last - serverCopy.last <= lagMax ? 'current' : 'behind';
 }
 
 /**
@@ -149,27 +150,34 @@ function copyOn(health: ClusterHealth, name: string, peer: string): LogServer['c
  * - otherwise undefined, for unknown.
  */
 function lastRecordOn(health: ClusterHealth, name: string, peer: string): number | undefined {
-  const serverCopy = health.copies.find(({ server }) => server === name);
+  const serverCopy = copyReportedBy(health, name);
   if (serverCopy !== undefined) return serverCopy.last;
-  const { lag = 0, active = 0 } = health.streamReplicas.find((one) => one.peer === peer) ?? {};
   // A server on a hung disk sends no report, but the log's leader knows that it acknowledges nothing.
-  return lag > 0 && (health.responded.includes(name) || active > silentNs) ? 0 : undefined;
+  const { lag = 0, active: lastSeenAgoNs = 0 } = followerOf(health, peer) ?? {};
+  const isLongSilent = lastSeenAgoNs > silentNs;
+  const isStuck = lag > 0 && (health.responded.includes(name) || isLongSilent);
+  return isStuck ? 0 : undefined;
 }
 
 /** Reports whether a server is an online follower of the log whose replica has exactly the leader's records, without any lag. */
 function hasAllRecords(health: ClusterHealth, name: string, peer: string): boolean {
-  const [serverCopy, leaderCopy] = [name, health.streamLeader].map((one) =>
-    health.copies.find(({ server }) => server === one),
+  const isOnlineFollower = health.streamReplicas.some(
+    (follower) => follower.peer === peer && !follower.offline,
   );
-  const isMember = health.streamReplicas.some((one) => one.peer === peer && !one.offline);
-  return (
-    isMember &&
-    !health.isMigrating &&
-    serverCopy !== undefined &&
-    serverCopy.last === leaderCopy?.last &&
-    serverCopy.messages === leaderCopy.messages
-  );
+  if (!isOnlineFollower || health.isMigrating) return false;
+  const serverCopy = copyReportedBy(health, name);
+  const leaderCopy = copyReportedBy(health, health.streamLeader);
+  if (serverCopy === undefined || leaderCopy === undefined) return false;
+  return serverCopy.last === leaderCopy.last && serverCopy.messages === leaderCopy.messages;
 }
+
+/** Returns what the log's leader knows of a follower, or undefined if the peer is not one. */
+const followerOf = (health: ClusterHealth, peer: string): RaftMember | undefined =>
+  health.streamReplicas.find((follower) => follower.peer === peer);
+
+/** Returns what a server has reported about its own replica, or undefined if it has reported none. */
+const copyReportedBy = (health: ClusterHealth, name: string | undefined): Copy | undefined =>
+  health.copies.find(({ server }) => server === name);
 
 /** Returns the health without the servers that did not respond. The replica count is reduced by their replicas. */
 function withoutUnresponsive(health: ClusterHealth): ClusterHealth {

@@ -165,22 +165,25 @@ function peerProblem(
   return `${what} ${bad.name === '' ? bad.peer : bad.name} is ${state}`;
 }
 
+/** Compares what the servers report about their own replicas, and describes the first that is missing, damaged or different. */
 function copyProblem(health: ClusterHealth, lagMax: number): string | undefined {
   const { copies, replicas } = health;
   if (copies.length !== copiesExpected(health))
     return `${copies.length} servers have a state log replica, expected ${replicas}`;
-  const damaged = copies.find(
-    ({ messages, first, last, deleted }) => deleted > 0 || messages !== last - first + 1,
-  );
+  const damaged = copies.find(hasGaps);
   if (damaged !== undefined) return `the replica on ${damaged.server} is damaged`;
-  const [one] = copies;
-  const other = copies.find(
-    ({ first, last }) => first !== one?.first || Math.abs(last - one.last) > lagMax,
+  const [reference] = copies;
+  if (reference === undefined) return undefined;
+  const differing = copies.find(
+    ({ first, last }) => first !== reference.first || Math.abs(last - reference.last) > lagMax,
   );
-  return other === undefined || one === undefined
-    ? undefined
-    : `the replicas on ${one.server} and ${other.server} differ`;
+  if (differing === undefined) return undefined;
+  return `the replicas on ${reference.server} and ${differing.server} differ`;
 }
+
+/** Reports whether records are missing between a replica's first and last. */
+const hasGaps = ({ messages, first, last, deleted }: Copy): boolean =>
+  deleted > 0 || messages !== last - first + 1;
 
 interface ApiError {
   readonly err_code: number;
@@ -224,7 +227,7 @@ export async function stepDownStream(log: NatsLink, preferred?: string): Promise
     verb,
     preferred === undefined ? {} : { placement: { preferred } },
   );
-  // there is no error code for this
+  // JetStream has no error code for a preferred server that already leads, so its text is matched.
   if (error !== undefined && !error.description.endsWith('is already leader'))
     throw refused(verb, error);
 }

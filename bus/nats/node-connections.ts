@@ -20,18 +20,18 @@ interface Connected {
   readonly client?: { readonly user?: string };
 }
 
-const nodesKnownMax = 65_536;
+const usersCountedMax = 65_536;
 
 /**
- * Limits how many connections each worker and bus client has to the server that `system` is connected to. Below, `node` and `user` both
- * mean the NATS user name of such a worker or client. The oldest connections are closed, since a node that has reconnected may have left
+ * Limits how many connections each worker and bus client has to the server that `system` is connected to. Below, `user` is the NATS
+ * user name of such a worker or client. The oldest connections are closed, since a node that has reconnected may have left
  * half-open connections behind. Connect events are counted, and the server's list is read only when that count exceeds the limit.
  */
 export class NodeConnections {
   readonly #options: NodeConnectionsOptions;
-  /** An upper bound of each node's connections: the number in the server's last list, plus the connections opened since. */
+  /** An upper bound of each user's connections: the number in the server's last list, plus the connections opened since. */
   readonly #counts = new Map<string, number>();
-  /** The nodes for which `#enforceLimit` is running. */
+  /** The users for which `#enforceLimit` is running. */
   readonly #checking = new Set<string>();
 
   constructor(options: NodeConnectionsOptions) {
@@ -48,46 +48,50 @@ export class NodeConnections {
   }
 
   #onConnected({ server, client }: Connected): void {
-    const node = client?.user ?? '';
-    if (server?.id !== serverOf(this.#options.system) || !this.#options.limitedUserOf(node)) return;
-    if (this.#counts.size >= nodesKnownMax) this.#counts.clear();
-    this.#counts.set(node, this.#count(node) + 1);
-    if (!this.#checking.has(node))
-      background(this.#enforceLimit(node), this.#options.report, 'connections_not_counted');
+    const user = client?.user ?? '';
+    const isOnThisServer = server?.id === serverOf(this.#options.system);
+    if (!isOnThisServer || !this.#options.limitedUserOf(user)) return;
+    if (this.#counts.size >= usersCountedMax) this.#counts.clear();
+    this.#counts.set(user, this.#count(user) + 1);
+    if (!this.#checking.has(user))
+      background(this.#enforceLimit(user), this.#options.report, 'connections_not_counted');
   }
 
-  #count(node: string): number {
-    return this.#counts.get(node) ?? 0;
+  #count(user: string): number {
+    return this.#counts.get(user) ?? 0;
   }
 
-  async #enforceLimit(node: string): Promise<void> {
-    this.#checking.add(node);
+  async #enforceLimit(user: string): Promise<void> {
+    this.#checking.add(user);
     try {
-      while (this.#count(node) > limits.busConnectionsPerNodeMax) {
+      while (this.#count(user) > limits.busConnectionsPerNodeMax) {
         // From here on, the counter collects the connections that open while the server is queried. They are added to the result.
-        this.#counts.set(node, 0);
-        const left = await this.#closeOldest(node).catch(() => undefined);
-        // If the server did not respond, assume that the node is at its limit, so that its next connection triggers another check.
-        this.#counts.set(node, (left ?? limits.busConnectionsPerNodeMax) + this.#count(node));
-        if (left === undefined) break;
+        this.#counts.set(user, 0);
+        const remaining = await this.#closeOldest(user).catch(() => undefined);
+        // If the server did not respond, assume that the user is at its limit, so that its next connection triggers another check.
+        const assumedOpen = remaining ?? limits.busConnectionsPerNodeMax;
+        const openedMeanwhile = this.#count(user);
+        this.#counts.set(user, assumedOpen + openedMeanwhile);
+        if (remaining === undefined) break;
       }
     } finally {
-      this.#checking.delete(node);
+      this.#checking.delete(user);
     }
   }
 
-  /** Closes a node's oldest connections beyond the limit, and returns how many remain. Rejects with `BusError`. */
-  async #closeOldest(node: string): Promise<number> {
+  /** Closes a user's oldest connections beyond the limit, and returns how many remain. Rejects with `BusError`. */
+  async #closeOldest(user: string): Promise<number> {
     const { system } = this.#options;
-    const wanted = { auth: true, user: node } as const;
+    const wanted = { auth: true, user } as const;
     const connections = await connectionsOf(system, wanted, limits.busConnectionsMax);
     const cids = connections.map(({ cid }) => cid);
-    const old = cids.slice(0, -limits.busConnectionsPerNodeMax);
-    if (old.length > 0) await this.#announce(node, old.length);
-    await kick(system, old);
-    return cids.length - old.length;
+    const excess = cids.slice(0, -limits.busConnectionsPerNodeMax);
+    if (excess.length > 0) await this.#announce(user, excess.length);
+    await kick(system, excess);
+    return cids.length - excess.length;
   }
 
+  /** Logs that connections are being closed. A bus client is also notified, so that its program can warn its operator. */
   async #announce(user: string, connections: number): Promise<void> {
     const { limitedUserOf, report, notify } = this.#options;
     const { client } = limitedUserOf(user) ?? {};

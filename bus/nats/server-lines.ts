@@ -29,19 +29,27 @@ export function boundedLines(
   write: (level: LogLevel, line: ServerLine) => void,
   now: () => number,
 ): (level: LogLevel, line: string) => void {
-  const kinds = { warn: new Throttle(warningsMax), error: new Throttle(warningsMax) };
+  const throttles = { warn: new Throttle(warningsMax), error: new Throttle(warningsMax) };
   const lasting = new Lasting();
-  const shouldReport = (line: string): boolean => {
-    const [kind] = Object.entries(transientErrors).find(([, pattern]) => pattern.test(line)) ?? [];
-    return kind === undefined ? !harmless.test(line) : lasting.isLasting(kind, now());
-  };
   return (level, line) => {
     // Info lines, such as the server's banner, are also logged at debug level.
-    if ((level !== 'warn' && level !== 'error') || !shouldReport(line))
-      return write('debug', { line });
-    const suppressed = kinds[level].pass(kindOfLine(line), now());
-    if (suppressed !== undefined) write(level, suppressed === 0 ? { line } : { line, suppressed });
+    if (level !== 'warn' && level !== 'error') return write('debug', { line });
+    const transientKind = transientKindOf(line);
+    const isProblem =
+      transientKind === undefined ? !harmless.test(line) : lasting.isLasting(transientKind, now());
+    if (!isProblem) return write('debug', { line });
+    // The throttle returns undefined for a line to drop, and otherwise how many it has dropped before this one.
+    const suppressed = throttles[level].pass(kindOfLine(line), now());
+    if (suppressed === undefined) return;
+    write(level, suppressed === 0 ? { line } : { line, suppressed });
   };
+}
+
+/** Returns the key of the first pattern in `transientErrors` that matches the line, if any. */
+function transientKindOf(line: string): string | undefined {
+  for (const [kind, pattern] of Object.entries(transientErrors))
+    if (pattern.test(line)) return kind;
+  return undefined;
 }
 
 /** Returns a line's first three words, skipping a connection prefix such as `127.0.0.1:4222 - cid:7 - `. */
