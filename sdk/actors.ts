@@ -65,14 +65,20 @@ interface Standby {
   readonly ended: Promise<void>;
 }
 
-/** Supervises this client's actors and exposes them on the bus, where other clients can send them events and watch their state. */
+/**
+ * Supervises this client's actors and exposes them on the bus, where other clients can send them events and watch their state.
+ *
+ * A plain actor loads its persisted state and starts at once. An actor with the option `standby` first competes with the program's other
+ * copies for a lease. It starts when this copy gets the lease, stops when the lease is lost, and then competes again.
+ */
 export class OwnActors {
   readonly #link: ClientLink;
   readonly #program: string;
   /** Identifies this process among the copies of the program, which all share one client name. */
-  readonly #copy: string;
+  readonly #copyId: string;
   /** The options of the actors that were started here. An actor that only stands by has no entry. */
-  readonly #options = new Map<string, Run>();
+  readonly #started = new Map<string, Run>();
+  /** The actors with the option `standby`, whether or not this copy holds their lease at the moment. */
   readonly #standbys = new Map<string, Standby>();
   /** The actors whose persisted state is being fetched. */
   readonly #loadingState = new Set<string>();
@@ -83,7 +89,7 @@ export class OwnActors {
   constructor(link: ClientLink, program: string) {
     this.#link = link;
     this.#program = program;
-    this.#copy = link.newHolder();
+    this.#copyId = link.newHolder();
     this.#supervisor = new Supervisor({
       clock: link.clock,
       registry: this.#registry,
@@ -94,19 +100,10 @@ export class OwnActors {
         flags: objectRestarts,
         random: Math.random,
         onEscalate: () => undefined,
-        onRestart: (name, error) => this.#options.get(name)?.onFailure?.(error),
+        onRestart: (name, error) => this.#started.get(name)?.onFailure?.(error),
       },
     });
-    // Every copy of the program receives the requests. One that only stands by stays silent, so that the lease's holder responds.
-    const serve = (verb: string, result: (name: string, body: unknown) => unknown): void =>
-      link.serve(subjectOf(program, '*', verb), (name, body) =>
-        this.#standbys.has(name) && !this.#options.has(name) ? noResponse : result(name, body),
-      );
-    serve('send', (name, event) => this.#send(name, event));
-    serve('get', (name) => this.#view(name, this.#running(name)));
-    link.serve(subjectOf(program, 'tree'), () =>
-      this.#standbys.size > 0 && this.#options.size === 0 ? noResponse : this.#tree(),
-    );
+    this.#serveRequests();
     // The subject is `natswarm.v1.actor.PROGRAM.ACTOR.started`, so token 4 is the actor's name.
     link.subscribe(subjectOf(program, '*', 'started'), (message) =>
       this.#warnOfDuplicate(message.subject.split('.')[4] ?? '', message.json()),
@@ -114,6 +111,21 @@ export class OwnActors {
     // Publish all states again, because messages were lost while the connection was down.
     link.onReconnect(() => {
       for (const [name, actor] of this.#supervisor.list()) this.#publishState(name, actor);
+    });
+  }
+
+  /** Serves other clients' requests. Every copy receives them. One that only stands by stays silent, so that the lease's holder responds. */
+  #serveRequests(): void {
+    const serveActors = (verb: string, respond: (name: string, body: unknown) => unknown): void =>
+      this.#link.serve(subjectOf(this.#program, '*', verb), (name, body) => {
+        const isStandingBy = this.#standbys.has(name) && !this.#started.has(name);
+        return isStandingBy ? noResponse : respond(name, body);
+      });
+    serveActors('send', (name, event) => this.#send(name, event));
+    serveActors('get', (name) => this.#view(name, this.#requireRunning(name)));
+    this.#link.serve(subjectOf(this.#program, 'tree'), () => {
+      const areAllStandingBy = this.#standbys.size > 0 && this.#started.size === 0;
+      return areAllStandingBy ? noResponse : this.#tree();
     });
   }
 
@@ -128,14 +140,15 @@ export class OwnActors {
         'InvalidArgument',
         `invalid name "${name}": use letters, digits, "_" and "-"`,
       );
-    if (this.#supervisor.has(name) || this.#loadingState.has(name) || this.#standbys.has(name))
-      throw new SwarmError('AlreadyExists', `an actor "${name}" runs`);
+    const isNameTaken =
+      this.#supervisor.has(name) || this.#loadingState.has(name) || this.#standbys.has(name);
+    if (isNameTaken) throw new SwarmError('AlreadyExists', `an actor "${name}" runs`);
     const run = options as RunOptions<AnyActorLogic>;
     if (options.standby) return this.#standBy(name, logic, run);
     this.#loadingState.add(name);
     try {
       // An earlier actor of this name may have ended by itself. Its final state must be saved before the state is loaded again.
-      await this.#options.get(name)?.kept?.end();
+      await this.#started.get(name)?.kept?.end();
       const kept = run.keep && (await PersistedState.load(this.#link, name, run.onFailure));
       this.#start(name, logic, { ...run, kept });
     } finally {
@@ -147,25 +160,25 @@ export class OwnActors {
   async stop(name: string): Promise<void> {
     const standby = this.#standbys.get(name);
     standby?.end.abort();
-    await (standby?.ended ?? this.#halt(name));
+    await (standby?.ended ?? this.#stopInstance(name));
   }
   async stopAll(): Promise<void> {
-    const names = new Set([...this.#options.keys(), ...this.#standbys.keys()]);
+    const names = new Set([...this.#started.keys(), ...this.#standbys.keys()]);
     await Promise.all([...names].map((name) => this.stop(name)));
   }
 
   #start(name: string, logic: AnyActorLogic, run: Run): void {
-    this.#options.set(name, run);
+    this.#started.set(name, run);
     this.#supervisor.start(name, logic, () => run.input?.(run.kept?.value));
-    this.#announce(name, false);
+    this.#announce(name, { isReply: false });
   }
 
   /** Stops the running instance and saves its final state. Unlike `stop`, it does not end the competition for the actor's lease. */
-  async #halt(name: string): Promise<void> {
-    const run = this.#options.get(name);
+  async #stopInstance(name: string): Promise<void> {
+    const run = this.#started.get(name);
     await this.#supervisor.stop(name);
     await run?.kept?.end();
-    if (this.#options.get(name) === run) this.#options.delete(name);
+    if (this.#started.get(name) === run) this.#started.delete(name);
   }
 
   /** Competes for an actor's lease. Resolves when the actor runs here, or another copy of the program is known to hold the lease. */
@@ -174,12 +187,13 @@ export class OwnActors {
     const end = new AbortController();
     return new Promise((resolve, reject) => {
       let isDecided = false;
-      const decided = (): void => {
+      const onDecided = (): void => {
         isDecided = true;
         resolve();
       };
-      const ended = this.#runWhileHeld(name, logic, run, { lease, scope: end.signal, decided })
+      const ended = this.#runWhileHeld(name, logic, run, { lease, scope: end.signal, onDecided })
         .catch((error: unknown) => {
+          // Until the promise is settled, the caller of `run` gets the error. Later it can only be reported.
           if (!isDecided) return reject(error);
           this.#link.warn(`actor ${name} has stopped for good: ${errorText(error)}`);
           run.onFailure?.(error);
@@ -193,15 +207,18 @@ export class OwnActors {
     });
   }
 
-  /** Runs the actor whenever this copy holds the lease, until the scope ends. Calls `decided` once it is known which copy runs it. */
+  /** Runs the actor whenever this copy holds the lease, until the scope ends. Calls `onDecided` once it is known which copy runs it. */
   async #runWhileHeld(
     name: string,
     logic: AnyActorLogic,
     run: Run,
-    { lease, scope, decided }: { lease: Lease; scope: AbortSignal; decided: () => void },
+    { lease, scope, onDecided }: { lease: Lease; scope: AbortSignal; onDecided: () => void },
   ): Promise<void> {
-    if (!(await lease.decided(scope))) decided();
-    for (let tenure; (tenure = await lease.acquire(scope));) {
+    const isHolder = await lease.decided(scope);
+    if (!isHolder) onDecided();
+    for (;;) {
+      const tenure = await lease.acquire(scope);
+      if (tenure === undefined) return;
       const { signal, isHeld } = tenure;
       // The fence stops this copy from saving state once another copy may have taken over.
       const fence = { holder: lease.holder, signal };
@@ -213,17 +230,18 @@ export class OwnActors {
       );
       if (!shouldRun()) continue;
       this.#start(name, logic, { ...run, kept });
-      decided();
+      onDecided();
+      // The actor runs until it is stopped or the lease is lost.
       await inScope([scope, signal], aborted);
-      await this.#halt(name);
+      await this.#stopInstance(name);
     }
   }
 
   /** Tells the program's other copies that the actor runs here. A reply is not answered, so that two copies do not echo forever. */
-  #announce(name: string, isReply: boolean): void {
+  #announce(name: string, { isReply }: { readonly isReply: boolean }): void {
     const standby = this.#standbys.has(name);
     this.#link.publish(subjectOf(this.#program, name, 'started'), {
-      copy: this.#copy,
+      copy: this.#copyId,
       standby,
       isReply,
     });
@@ -237,15 +255,17 @@ export class OwnActors {
     name: string,
     { copy, standby, isReply }: Readonly<Record<string, unknown>>,
   ): void {
-    if (copy === this.#copy || !this.#supervisor.has(name)) return;
-    if (standby === true && this.#standbys.has(name)) return;
+    const isOwnAnnouncement = copy === this.#copyId;
+    if (isOwnAnnouncement || !this.#supervisor.has(name)) return;
+    const bothUseLease = standby === true && this.#standbys.has(name);
+    if (bothUseLease) return;
     this.#link.warn(
       `another copy of ${this.#program} also runs the actor ${name}, so both act on every event. To run it once, give all copies the option standby: true`,
     );
-    if (isReply !== true) this.#announce(name, true);
+    if (isReply !== true) this.#announce(name, { isReply: true });
   }
 
-  #running(name: string): ChildActor {
+  #requireRunning(name: string): ChildActor {
     const actor = this.#supervisor.get(name);
     if (actor !== undefined) return actor;
     if (this.#supervisor.has(name))
@@ -257,14 +277,14 @@ export class OwnActors {
     const { type } = (event ?? {}) as Partial<ActorEvent>;
     if (typeof type !== 'string')
       throw new SwarmError('InvalidArgument', 'an event is an object with a "type"');
-    this.#running(name).send(event as ActorEvent);
+    this.#requireRunning(name).send(event as ActorEvent);
     return {};
   }
 
   #view(name: string, actor: ChildActor): ActorView {
     const snapshot = actor.getSnapshot();
     const { status, value } = snapshot;
-    const shown = this.#options.get(name)?.show?.(snapshot);
+    const shown = this.#started.get(name)?.show?.(snapshot);
     return { status, ...(value !== undefined && { value }), ...(shown !== undefined && { shown }) };
   }
 
@@ -275,11 +295,11 @@ export class OwnActors {
   #publishState(name: string, actor: ChildActor): void {
     try {
       const snapshot = actor.getSnapshot();
-      const { keep, kept } = this.#options.get(name) ?? {};
+      const { keep, kept } = this.#started.get(name) ?? {};
       if (keep !== undefined && snapshot.status !== 'error') kept?.set(keep(snapshot));
       this.#link.publish(subjectOf(this.#program, name, 'state'), this.#view(name, actor));
     } catch (error) {
-      this.#options.get(name)?.onFailure?.(error);
+      this.#started.get(name)?.onFailure?.(error);
     }
   }
 

@@ -57,9 +57,15 @@ export class ConnectionMonitor implements Connection {
   async *follow(
     signal: AbortSignal = new AbortController().signal,
   ): AsyncGenerator<ConnectionState, void> {
-    for (let last: ConnectionState | undefined; !signal.aborted && last?.status !== 'closed';)
-      if (last === this.#state) await this.#changes.next(signal);
-      else yield (last = this.#state);
+    let lastYielded: ConnectionState | undefined;
+    while (!signal.aborted && lastYielded?.status !== 'closed') {
+      if (lastYielded === this.#state) {
+        await this.#changes.next(signal);
+      } else {
+        lastYielded = this.#state;
+        yield lastYielded;
+      }
+    }
   }
 
   /** Calls the listener now and after each change. Returns an unsubscribe function. */
@@ -91,7 +97,8 @@ export class ConnectionMonitor implements Connection {
     // The wait counts from the last reconnect at the earliest, because an outage of the connection has its own warning.
     const start = Math.max(since, this.#settledAt);
     const isLong = this.#state.status === 'connected' && clock.now() - start >= quietMs;
-    if (!isLong || this.#stallWarnedAt >= start) return;
+    const hasWarned = this.#stallWarnedAt >= start;
+    if (!isLong || hasWarned) return;
     this.#stallWarnedAt = clock.now();
     warn('the swarm has no leader that responds; run "natswarm doctor" on a manager. Retrying');
   }
@@ -100,7 +107,8 @@ export class ConnectionMonitor implements Connection {
   async #diagnose(outage: AbortSignal): Promise<void> {
     const { clock, diagnose, warn } = this.#ports;
     const since = clock.now();
-    let [wasRefused, hasWarned] = [false, false];
+    let wasRefused = false;
+    let hasWarned = false;
     for (let round = 1; ; round++) {
       await pause(clock, backoffMs(diagnosisBackoff, round), outage);
       const error = outage.aborted ? undefined : await diagnose?.(clock.now() - since, outage);
@@ -112,7 +120,9 @@ export class ConnectionMonitor implements Connection {
         return this.#set({ status: 'refused', error });
       }
       wasRefused = isRefused;
-      if (isRefused || hasWarned || clock.now() - since < quietMs) continue;
+      if (isRefused || hasWarned) continue;
+      const isShortOutage = clock.now() - since < quietMs;
+      if (isShortOutage) continue;
       hasWarned = true;
       warn(`${error?.message ?? 'the connection to the bus is lost'}. Retrying`);
       if (error !== undefined) this.#set({ status: 'reconnecting', error });

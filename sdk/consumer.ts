@@ -59,15 +59,20 @@ const combinedMs = 5;
 /** How long a consumer that is ending waits for the managers to confirm its last acknowledgement, ms. */
 const lastAckMs = 5_000;
 
-/** One program's instance of a durable consumer. It handles events while it holds the consumer's lease, and stands by otherwise. */
+/**
+ * One program's instance of a durable consumer. It handles events while it holds the consumer's lease, and stands by otherwise.
+ *
+ * The holder repeats three steps: it pulls a page of events, passes them to the handler in order, and acknowledges them. An acknowledgement
+ * advances the position that the managers store, so the next holder repeats whatever was handled but not acknowledged.
+ */
 export class Consumer {
   readonly #link: ClientLink;
   readonly #name: string;
   readonly #options: ConsumeOptions;
   readonly #handler: EventHandler;
   readonly #lease: Lease;
-  readonly #pages: TokenBucket;
-  readonly #acks: TokenBucket;
+  readonly #quickPageBudget: TokenBucket;
+  readonly #singleAckBudget: TokenBucket;
   /** The last event that was handled, until the managers have its acknowledgement. */
   #unacknowledged: string | undefined;
 
@@ -77,8 +82,8 @@ export class Consumer {
     this.#name = name;
     this.#options = options;
     this.#handler = handler;
-    this.#pages = new TokenBucket(quickPages, link.clock.now());
-    this.#acks = new TokenBucket(singleAcks, link.clock.now());
+    this.#quickPageBudget = new TokenBucket(quickPages, link.clock.now());
+    this.#singleAckBudget = new TokenBucket(singleAcks, link.clock.now());
     const request = { id: name, types, services, stacks, after, leaseMs };
     this.#lease = new Lease(link, 'consumer', request);
   }
@@ -90,7 +95,8 @@ export class Consumer {
   async run(scope: AbortSignal): Promise<void> {
     const { onRole } = this.#options;
     try {
-      if (!(await this.#lease.decided(scope)) && !scope.aborted) onRole?.('standby');
+      const isHolder = await this.#lease.decided(scope);
+      if (!isHolder && !scope.aborted) onRole?.('standby');
       warnOfFilter(this.#link, this.#options, scope);
       for (;;) {
         const tenure = await this.#lease.acquire(scope);
@@ -100,8 +106,9 @@ export class Consumer {
         if (!scope.aborted) onRole?.('standby');
       }
     } finally {
-      await untilDone(new AbortController().signal, (last) =>
-        Promise.race([this.#acknowledge(last), pause(this.#link.clock, lastAckMs, last)]),
+      // The scope has usually ended by now, so the last acknowledgement gets a scope of its own, with a time limit.
+      await untilDone(new AbortController().signal, (ackScope) =>
+        Promise.race([this.#acknowledge(ackScope), pause(this.#link.clock, lastAckMs, ackScope)]),
       ).catch(() => {
         // the next holder repeats these events
       });
@@ -121,11 +128,12 @@ export class Consumer {
         await this.#handleAll(events, tenure);
         await this.#acknowledge(signal);
         // The consumer has caught up, but events keep trickling in. The pause lets them accumulate into larger pages.
-        const shouldGather = !isMore && events.length > 0 && !this.#pages.take(1, clock.now());
+        const isTrickling = !isMore && events.length > 0;
+        const shouldGather = isTrickling && !this.#quickPageBudget.take(1, clock.now());
         if (shouldGather) await pause(clock, gatherMs * (1 + this.#lease.spread), signal);
       } catch (error) {
-        const isDeposed = error instanceof SwarmError && error.reason === 'not-holder';
-        if (!isDeposed && !signal.aborted) throw error;
+        const hasLostLease = error instanceof SwarmError && error.reason === 'not-holder';
+        if (!hasLostLease && !signal.aborted) throw error;
         // The lease detects the loss at its next renewal.
         await pause(clock, gatherMs, signal);
       }
@@ -138,14 +146,16 @@ export class Consumer {
   /** Handles a page's events in order. It acknowledges each event singly while the budget `singleAcks` lasts, and otherwise in groups. */
   async #handleAll(events: Page['events'], tenure: Tenure): Promise<void> {
     const { clock } = this.#link;
-    let since = clock.now();
-    const acksEachEvent = this.#acks.spend(events.length, since);
+    let groupStartedAt = clock.now();
+    const acksEachEvent = this.#singleAckBudget.spend(events.length, groupStartedAt);
     for (const event of events) {
-      if (!(await this.#handle(changeEventOf(event), tenure))) return;
+      const isHandled = await this.#handle(changeEventOf(event), tenure);
+      if (!isHandled) return;
       this.#unacknowledged = event.id;
-      if (!acksEachEvent && clock.now() - since < combinedMs) continue;
+      const isAckDue = acksEachEvent || clock.now() - groupStartedAt >= combinedMs;
+      if (!isAckDue) continue;
       await this.#acknowledge(tenure.signal);
-      since = clock.now();
+      groupStartedAt = clock.now();
     }
   }
 

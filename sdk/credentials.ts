@@ -29,6 +29,9 @@ const servername = 'swarm-manager';
 /**
  * The credentials in a directory that `natswarm client create` or a task's node has written. Each use reads the files, which may have been
  * renewed.
+ *
+ * It also tracks which addresses to dial. They have two sources: client.json lists some, and the managers report their own. An address
+ * that the managers have once reported is dropped when they stop reporting it. One that only the user has listed stays.
  */
 export class Credentials implements ClientCertificate {
   readonly id: string;
@@ -83,7 +86,8 @@ export class Credentials implements ClientCertificate {
     if (stored.id !== this.id) return;
     this.#listed = stored.servers;
     const servers = this.servers();
-    if (servers.toSorted().join() === stored.servers.toSorted().join()) return;
+    const isUnchanged = servers.toSorted().join() === stored.servers.toSorted().join();
+    if (isUnchanged) return;
     const identity: Identity = { ...stored, servers, reported: this.#reported };
     this.#write('client.json', `${JSON.stringify(identity, undefined, 2)}\n`);
   }
@@ -96,9 +100,10 @@ export class Credentials implements ClientCertificate {
   isDue(roots: string): boolean {
     if (this.#isOfTask) return false;
     const { validFrom, validTo } = new X509Certificate(this.#read('cert.pem'));
-    const [from, to] = [Date.parse(validFrom), Date.parse(validTo)];
+    const expiresAt = Date.parse(validTo);
+    const lifetimeMs = expiresAt - Date.parse(validFrom);
     const hasOtherRoots = this.#read('ca.pem').trim() !== roots.trim();
-    return hasOtherRoots || to - Date.now() < (to - from) * leftShare;
+    return hasOtherRoots || expiresAt - Date.now() < lifetimeMs * leftShare;
   }
 
   /** Stores a renewed certificate, together with the root CAs and addresses that the manager has sent with it. */
@@ -131,11 +136,11 @@ export class Credentials implements ClientCertificate {
    * @param downMs how long the connection has been down
    */
   #errorFor(results: readonly ProbeResult[], downMs: number): SwarmError | undefined {
-    const has = (wanted: ProbeResult['outcome']): boolean =>
+    const anyProbeWas = (wanted: ProbeResult['outcome']): boolean =>
       results.some(({ outcome }) => outcome === wanted);
     const dir = this.#dir;
-    if (has('accepted')) return undefined;
-    if (has('removed')) {
+    if (anyProbeWas('accepted')) return undefined;
+    if (anyProbeWas('removed')) {
       const text = this.#isOfTask
         ? 'this task has no access to the bus any more, because the swarm has ended it or given up its node'
         : `the client in ${dir} was removed from the swarm. To restore its access, run on a manager: natswarm client create NAME ${shellWord(dir)} --allow PERMISSION…, and restart this program`;
@@ -143,7 +148,8 @@ export class Credentials implements ClientCertificate {
     }
     const details = results.map(({ server, detail }) => `${server}: ${detail}`).join(', ');
     // A task's rejected certificate counts as an outage at first, because its node may be about to renew it.
-    if (has('rejected') && !(this.#isOfTask && downMs < nodeRenewalMs)) {
+    const mayBeRenewedSoon = this.#isOfTask && downMs < nodeRenewalMs;
+    if (anyProbeWas('rejected') && !mayBeRenewedSoon) {
       const remedy = this.#isOfTask
         ? 'Its node has not renewed it; run natswarm doctor on that node'
         : `Run on a manager: natswarm client renew ${shellWord(dir)}, and keep that directory writable, so that the SDK can renew it`;

@@ -6,18 +6,20 @@ import { type ClientLink, discardLog } from './link.ts';
 export function warnOfFilter(link: ClientLink, filter: EventFilter, signal?: AbortSignal): void {
   for (const key of ['type', 'service', 'stack'])
     if (key in filter) link.warn(`the option "${key}" is ignored; did you mean "${key}s"?`);
-  const check = async (noun: string, name: string, filters: object): Promise<void> => {
+  const check = async (noun: 'service' | 'stack', name: string, filters: object): Promise<void> => {
     const request = { filters, fields: ['Spec'] };
     const { result } = await link.requestWithRetry('service.list', request, signal, 0);
-    const found = result as readonly { readonly Spec: { readonly Name: string } }[];
-    if (!found.some(({ Spec }) => noun === 'stack' || Spec.Name === name))
-      link.warn(`the filter names the ${noun} ${name}, which does not exist yet`);
+    const services = result as readonly { readonly Spec: { readonly Name: string } }[];
+    // A stack exists if it has any service. A service needs an exact match, because Docker's name filter also matches prefixes.
+    const exists =
+      noun === 'stack' ? services.length > 0 : services.some(({ Spec }) => Spec.Name === name);
+    if (!exists) link.warn(`the filter names the ${noun} ${name}, which does not exist yet`);
   };
   const checkAll = async (): Promise<void> => {
     for (const name of filter.services ?? []) await check('service', name, { name: [name] });
     for (const name of filter.stacks ?? [])
       await check('stack', name, { label: [`com.docker.stack.namespace=${name}`] });
   };
-  // a client that may not list services cannot find out
+  // Errors are discarded, because a client may lack the permission to list services.
   background(checkAll(), discardLog, 'filter_not_checked');
 }

@@ -32,7 +32,10 @@ export const ifFound = <T>(read: Promise<T>): Promise<T | undefined> =>
     throw error;
   });
 
-/** Reads an object now and after each change, until it is removed, the connection closes or the signal aborts. */
+/**
+ * Reads an object now and after each change, until it is removed, the connection closes or the signal aborts. Events only signal that the
+ * object may have changed; the view always comes from `read`. A view that can change without an event is also polled.
+ */
 export async function* followObject<R extends Reading<unknown>>(
   swarm: SwarmReader,
   read: () => Promise<R | undefined>,
@@ -41,60 +44,82 @@ export async function* followObject<R extends Reading<unknown>>(
     awaitsLeader,
   }: { readonly signal: AbortSignal | undefined; readonly awaitsLeader: boolean },
 ): AsyncGenerator<R, void> {
-  let last = await read();
-  if (last === undefined) return;
-  yield last;
-  let isChanged = false;
-  let end: { readonly failure?: { readonly error: unknown } | undefined } | undefined;
-  let wake = (): void => undefined;
-  // An event that is older than the last read is ignored. Without an index, events may have been lost, so a read is always due.
+  let latest = await read();
+  if (latest === undefined) return;
+  yield latest;
+  if (signal?.aborted) return;
+
+  const trigger = new ReadTrigger();
+  // An event that is older than the latest read is ignored. Without an index, events may have been lost, so a read is always due.
   const onChange = (index = Infinity): void => {
-    if (last === undefined || index < last.index) return;
-    isChanged = true;
-    wake();
+    if (latest === undefined || index < latest.index) return;
+    trigger.markChanged();
   };
-  const onEnd: Listener['onEnd'] = (failure) => {
-    end ??= { failure };
-    wake();
-  };
+  const onEnd: Listener['onEnd'] = (failure) => trigger.end(failure);
   const listen = ({ topic, index: after }: R): (() => void) =>
     listenTo(swarm, awaitsLeader, { topic, after, onChange, onEnd });
-  if (signal?.aborted) return;
-  let stopListening = listen(last);
+  let stopListening = listen(latest);
   const stop = (): void => {
     stopListening();
-    onEnd();
+    trigger.end();
   };
   signal?.addEventListener('abort', stop);
   try {
     for (;;) {
-      // Sleep until the object changes or the stream ends, or until the next poll is due.
-      if (!isChanged && !end)
-        await new Promise<void>((resolve) => {
-          const timer = last?.needsPolling ? setTimeout(resolve, pollMs) : undefined;
-          wake = () => {
-            clearTimeout(timer);
-            resolve();
-          };
-        });
-      if (isChanged) await new Promise((resolve) => setTimeout(resolve, settleMs));
-      if (end?.failure) throw end.failure.error;
-      if (end) return;
-      const isPoll = !isChanged;
-      isChanged = false;
-      const previous: R = last;
-      last = await read();
-      if (last === undefined) return;
+      if (!trigger.isChanged && !trigger.hasEnded) await trigger.sleep(latest);
+      if (trigger.isChanged) await new Promise((resolve) => setTimeout(resolve, settleMs));
+      if (trigger.failure) throw trigger.failure.error;
+      if (trigger.hasEnded) return;
+
+      const isPoll = !trigger.isChanged;
+      trigger.isChanged = false;
+      const previous: R = latest;
+      latest = await read();
+      if (latest === undefined) return;
       // The name may refer to another object by now, such as a new node with the same hostname, which has other events.
-      if (last.topic !== previous.topic && !end) {
+      if (latest.topic !== previous.topic && !trigger.hasEnded) {
         stopListening();
-        stopListening = listen(last);
+        stopListening = listen(latest);
       }
       // A read after an event is always yielded, and a poll only if it has found a difference.
-      if (!isPoll || !sameData(previous.view, last.view)) yield last;
+      if (!isPoll || !sameData(previous.view, latest.view)) yield latest;
     }
   } finally {
     signal?.removeEventListener('abort', stop);
     stopListening();
+  }
+}
+
+/** Records what has happened since the last read of `followObject`, and wakes its loop. */
+class ReadTrigger {
+  /** Set when an event has arrived. The loop clears it before each read. */
+  isChanged = false;
+  /** Set for good when the event stream has ended or the caller has aborted. */
+  hasEnded = false;
+  /** The error with which the event stream has ended, if any. */
+  failure: { readonly error: unknown } | undefined;
+  #wake = (): void => undefined;
+
+  markChanged(): void {
+    this.isChanged = true;
+    this.#wake();
+  }
+
+  /** Ends the loop. Only the first call decides whether that is a failure. */
+  end(failure?: { readonly error: unknown }): void {
+    if (!this.hasEnded) this.failure = failure;
+    this.hasEnded = true;
+    this.#wake();
+  }
+
+  /** Resolves at the next `markChanged` or `end`. If the reading needs polling, it resolves after `pollMs` at the latest. */
+  sleep({ needsPolling }: Reading<unknown>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = needsPolling ? setTimeout(resolve, pollMs) : undefined;
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
   }
 }

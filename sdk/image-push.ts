@@ -18,7 +18,8 @@ const pollIntervalMs = 1_000;
 const outageMs = 60_000;
 
 /**
- * Repeats `image.push` until each node has the image or has failed, and resolves with their last states.
+ * Repeats `image.push` until each node has the image or has failed, and resolves with their last states. A push that has begun survives
+ * an outage of up to `outageMs`, in which the managers or some of the nodes do not respond.
  * @param isOutage reports whether an error is temporary, so that the request may be repeated
  */
 export async function followPush(
@@ -27,10 +28,11 @@ export async function followPush(
   { nodes, onProgress, signal }: PushOptions,
   isOutage: (error: unknown) => boolean,
 ): Promise<readonly NodePush[]> {
-  const ended = new Map<string, NodePush>();
+  const finishedByNode = new Map<string, NodePush>();
   // A pin names the exact build that is being pushed. Sending it back keeps the push on that build, even if the tag is rebuilt.
   const pins = new Map<string, NonNullable<NodePush['Pin']>>();
   let pendingNodes = nodes;
+  /** When the managers and all pending nodes last responded. */
   let healthyAt = systemClock.now();
   const push = async () => {
     const mayRetry = systemClock.now() - healthyAt < outageMs;
@@ -39,8 +41,9 @@ export async function followPush(
       nodes: pendingNodes,
       pins: [...pins.values()],
     }).catch((error: unknown) => {
-      // Only a push that has begun waits through an outage, and only for `outageMs`.
-      if (pins.size === 0 || !mayRetry || !isOutage(error)) throw error;
+      const hasBegun = pins.size > 0;
+      const shouldRetry = hasBegun && mayRetry && isOutage(error);
+      if (!shouldRetry) throw error;
     });
     return { states, mayRetry };
   };
@@ -51,11 +54,11 @@ export async function followPush(
       onProgress?.(state);
       if (state.Pin !== undefined) pins.set(state.Pin.key, state.Pin);
       // `Temporary` marks a failure because a node did not respond. That node is retried while the outage is short.
-      if (state.State !== 'fetching' && !(state.Temporary && mayRetry))
-        ended.set(state.NodeID, state);
+      const isRetried = state.Temporary && mayRetry;
+      if (state.State !== 'fetching' && !isRetried) finishedByNode.set(state.NodeID, state);
     }
-    pendingNodes = states.map(({ NodeID }) => NodeID).filter((id) => !ended.has(id));
+    pendingNodes = states.map(({ NodeID }) => NodeID).filter((id) => !finishedByNode.has(id));
     if (pendingNodes.length === 0) break;
   }
-  return [...ended.values()];
+  return [...finishedByNode.values()];
 }

@@ -24,7 +24,12 @@ export interface Tenure {
 const standbyPollMs = 500;
 const releaseMs = 2_000;
 
-/** Acquires and renews the lease of a consumer or an actor. See "Leases" in docs/internals/bus.md. */
+/**
+ * Acquires and renews the lease of a consumer or an actor. See "Leases" in docs/internals/bus.md.
+ *
+ * From its construction until `release`, it keeps requesting the lease in the background. A granted request begins a tenure, or extends
+ * the current one. The tenure ends when the leader denies a request, or when the lease expires without a renewal.
+ */
 export class Lease {
   /** Identifies this copy of the program. */
   readonly holder: string;
@@ -35,12 +40,14 @@ export class Lease {
   readonly #noun: 'consumer' | 'actor';
   readonly #request: { readonly id: string; readonly holder: string; readonly leaseMs: number };
   readonly #changes = new ChangeSignal();
-  readonly #end = new AbortController();
+  readonly #released = new AbortController();
   readonly #polling: Promise<void>;
+  /** Present during a tenure, and aborted at its end. */
   #tenure: AbortController | undefined;
   #validUntil = 0;
-  #expiry: number | undefined;
+  #expiryTimer: number | undefined;
   #hasResponse = false;
+  /** The error that has ended the polling for good. `decided` and `acquire` throw it. */
   #failure: unknown;
   /** When the current series of requests without a leader's response began. */
   #stalledSince: number | undefined;
@@ -53,16 +60,11 @@ export class Lease {
     this.#link = link;
     this.#noun = noun;
     this.holder = link.newHolder();
-    // The jitter is derived from the holder's name, so it differs between copies without a source of randomness.
-    const hash = Array.from(this.holder).reduce(
-      (sum, one) => (sum * 31 + one.charCodeAt(0)) & 0xff_ff,
-      0,
-    );
-    this.spread = (hash % 101) / 100;
+    this.spread = jitterOf(this.holder);
     this.#request = { ...request, holder: this.holder, leaseMs };
     this.#polling = this.#poll().catch((error: unknown) => {
       this.#failure = error;
-      this.#lose();
+      this.#endTenure();
     });
   }
 
@@ -78,15 +80,16 @@ export class Lease {
    */
   async acquire(scope: AbortSignal): Promise<Tenure | undefined> {
     await this.#until(() => this.#isHeld(), scope);
-    const signal = scope.aborted ? undefined : this.#tenure?.signal;
-    return signal && { signal, isHeld: () => !signal.aborted && this.#isHeld() };
+    if (scope.aborted || this.#tenure === undefined) return undefined;
+    const { signal } = this.#tenure;
+    return { signal, isHeld: () => !signal.aborted && this.#isHeld() };
   }
 
   /** Lets another copy take over at once. Never rejects: a lease that is not released expires. */
   async release(): Promise<void> {
     const { id, holder } = this.#request;
-    this.#end.abort();
-    this.#lose();
+    this.#released.abort();
+    this.#endTenure();
     await this.#polling;
     if (this.#link.monitor.state.status !== 'connected') return;
     await this.#link.request(`${this.#noun}.release`, { id, holder }, releaseMs).catch(() => {});
@@ -107,24 +110,25 @@ export class Lease {
   /** Requests or renews the lease until `release`. Without a response, a held lease stays valid until it expires. */
   async #poll(): Promise<void> {
     const { clock } = this.#link;
-    const { signal } = this.#end;
+    const { signal } = this.#released;
     const { leaseMs } = this.#request;
     while (!signal.aborted) {
       const sentAt = clock.now();
-      const isHeld = await this.#hold();
+      const isHeld = await this.#requestLease();
       if (signal.aborted) return;
       this.#hasResponse ||= isHeld !== undefined;
       // This copy counts the lease from sending the request, and the leader from its arrival. So it always expires here first.
       if (isHeld === true) this.#extend(sentAt + leaseMs);
-      if (isHeld === false) this.#lose();
+      if (isHeld === false) this.#endTenure();
       // Renew after about a third of the lease. That counts from the request, so that a slow response does not postpone the renewal.
-      const dueAt = sentAt + leaseMs / (3 + this.spread / 2);
-      await pause(clock, isHeld ? Math.max(0, dueAt - clock.now()) : standbyPollMs, signal);
+      const renewAt = sentAt + leaseMs / (3 + this.spread / 2);
+      const waitMs = isHeld ? Math.max(0, renewAt - clock.now()) : standbyPollMs;
+      await pause(clock, waitMs, signal);
     }
   }
 
   /** Requests or renews the lease. Returns whether this copy holds it, or undefined during an outage or if rate-limited. */
-  async #hold(): Promise<boolean | undefined> {
+  async #requestLease(): Promise<boolean | undefined> {
     const timeoutMs = limits.leaseMsDefault;
     const since = this.#stalledSince ?? this.#link.clock.now();
     this.#stalledSince = undefined;
@@ -144,18 +148,25 @@ export class Lease {
   #extend(validUntil: number): void {
     const { clock } = this.#link;
     // If the lease has expired meanwhile, another copy may have held it. So the old tenure ends, and a new one begins.
-    if (!this.#isHeld()) this.#lose();
+    if (!this.#isHeld()) this.#endTenure();
     this.#tenure ??= new AbortController();
     this.#validUntil = validUntil;
-    clock.clearTimeout(this.#expiry);
-    this.#expiry = clock.setTimeout(() => this.#lose(), validUntil - clock.now());
+    clock.clearTimeout(this.#expiryTimer);
+    this.#expiryTimer = clock.setTimeout(() => this.#endTenure(), validUntil - clock.now());
     this.#changes.notify();
   }
 
-  #lose(): void {
-    this.#link.clock.clearTimeout(this.#expiry);
+  #endTenure(): void {
+    this.#link.clock.clearTimeout(this.#expiryTimer);
     this.#tenure?.abort();
     this.#tenure = undefined;
     this.#changes.notify();
   }
+}
+
+/** Derives a number from 0 to 1 from a holder's name, so that it differs between copies without a source of randomness. */
+function jitterOf(holder: string): number {
+  let hash = 0;
+  for (const character of holder) hash = (hash * 31 + character.charCodeAt(0)) & 0xff_ff;
+  return (hash % 101) / 100;
 }

@@ -40,6 +40,11 @@ export interface BusAnswer {
 /** @internal */
 type Subscriber = (message: Msg) => void;
 
+interface SharedSubscription {
+  readonly subscription: Subscription;
+  readonly subscribers: Set<Subscriber>;
+}
+
 interface PendingRequest {
   readonly subject: string;
   /** Rejects the request, because no reply will come. */
@@ -63,7 +68,7 @@ const responseTimeoutMs = 15_000;
 const retryMs = 500;
 /** Limit for concurrent requests: managers refuse more than 64 of one client, which may have several connections. */
 const inFlightMax = 32;
-const { signal: never } = new AbortController();
+const { signal: neverAborted } = new AbortController();
 
 /**
  * Picks the next server in a browser. The one that was just lost comes last, because dialing a silent one takes 20 s. Ties keep the pool's
@@ -100,11 +105,8 @@ export class ClientLink {
   readonly monitor: ConnectionMonitor;
   readonly id: string;
   readonly #connection: NatsConnection;
-  /** One NATS subscription (`on`) for each subject, shared by its subscribers (`by`), because a connection may have only 256. */
-  readonly #subscriptions = new Map<
-    string,
-    { readonly on: Subscription; readonly by: Set<Subscriber> }
-  >();
+  /** One NATS subscription for each subject, shared by its subscribers, because a connection may have only 256. */
+  readonly #subscriptions = new Map<string, SharedSubscription>();
   readonly #reconnectListeners = new Set<() => void>();
   /** The requests that are waiting for a reply. */
   readonly #pendingRequests = new Set<PendingRequest>();
@@ -128,19 +130,25 @@ export class ClientLink {
   /** Passes the NATS client's status changes on to the monitor and to the open requests, until the connection closes. */
   async #follow(): Promise<void> {
     for await (const status of this.#connection.status()) {
-      const { type } = status;
-      // messages that were sent without a connection are lost as well
-      if (type === 'disconnect' || type === 'reconnect')
-        this.#failAll(new Error('the connection was lost'));
-      if (type === 'error') this.#failForbiddenRequests(status.error);
-      if (type === 'disconnect') this.monitor.lost();
-      if (type !== 'reconnect') continue;
-      this.monitor.settle({ status: 'connected' });
-      for (const listener of this.#reconnectListeners) listener();
+      if (status.type === 'error') this.#failForbiddenRequests(status.error);
+      else if (status.type === 'disconnect') this.#handleDisconnect();
+      else if (status.type === 'reconnect') this.#handleReconnect();
     }
     const cause = await this.#connection.closed();
     const error = cause && new SwarmError('Aborted', `the connection has ended: ${cause.message}`);
     this.monitor.settle({ status: 'closed', ...(error && { error }) });
+  }
+
+  #handleDisconnect(): void {
+    this.#failAll(new Error('the connection was lost'));
+    this.monitor.lost();
+  }
+
+  #handleReconnect(): void {
+    // The requests that were sent during the outage are lost as well.
+    this.#failAll(new Error('the connection was lost'));
+    this.monitor.settle({ status: 'connected' });
+    for (const listener of this.#reconnectListeners) listener();
   }
 
   #failAll(error: Error): void {
@@ -190,24 +198,20 @@ export class ClientLink {
     const refusal = refusalIn(this.monitor.state);
     if (refusal !== undefined) throw refusal;
     const text = JSON.stringify(body);
-    let open: PendingRequest = { subject, fail: () => undefined };
+    // `failed` rejects as soon as it is known that no reply will come, so that the caller need not wait for the timeout.
+    let pending: PendingRequest = { subject, fail: () => undefined };
     const failed = new Promise<never>((_, fail) => {
-      open = { subject, fail };
+      pending = { subject, fail };
     });
-    this.#pendingRequests.add(open);
+    this.#pendingRequests.add(pending);
     const response = this.#connection.request(subject, text, { timeout });
     const reply = await Promise.race([response, failed])
       .then((message) => message.json<Reply>())
       .catch((error: unknown) => {
         throw asSwarmError(subject, error);
       })
-      .finally(() => this.#pendingRequests.delete(open));
-    const { result, index = 0, next, warnings } = reply;
-    if (reply.ok)
-      return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };
-    const { code = 'Unknown', message = 'no reason given', reason } = reply.error ?? {};
-    // A removed client is about to be disconnected. It gets `Unauthenticated` now, as it will for all requests after that.
-    throw new SwarmError(reason === 'client-removed' ? 'Unauthenticated' : code, message, reason);
+      .finally(() => this.#pendingRequests.delete(pending));
+    return answerIn(reply);
   }
 
   /**
@@ -225,11 +229,12 @@ export class ClientLink {
   /** Retries an arbitrary request, like `requestWithRetry`. */
   async retry(
     request: (scope: AbortSignal) => Promise<BusAnswer>,
-    signal: AbortSignal = never,
+    signal: AbortSignal = neverAborted,
     timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<BusAnswer> {
-    const end = this.clock.now() + timeoutMs;
-    for (let mayBeApplied = false; ;) {
+    const deadline = this.clock.now() + timeoutMs;
+    let mayBeApplied = false;
+    for (;;) {
       signal.throwIfAborted();
       try {
         return await inScope([signal], (scope) => within(scope, request(scope)));
@@ -239,8 +244,8 @@ export class ClientLink {
         if (mayBeApplied && error instanceof SwarmError && hasReason(error, 'no-leader'))
           throw new SwarmError(error.code, error.message, 'no-answer');
         mayBeApplied ||= hasCode(error, 'Unavailable');
-        if (!isTransient(error) || this.#connection.isClosed() || this.clock.now() > end)
-          throw error;
+        if (!isTransient(error) || this.#connection.isClosed()) throw error;
+        if (this.clock.now() > deadline) throw error;
       }
       await inScope([signal], (scope) => pause(this.clock, retryMs, scope));
     }
@@ -250,7 +255,7 @@ export class ClientLink {
    * Repeats `attempt` while the managers have no leader. It is for consumers, actors and running event streams. Calls report a missing
    * leader instead, as the docker CLI does, and programs rely on that.
    */
-  async withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal = never): Promise<T> {
+  async withLeader<T>(attempt: () => Promise<T>, signal: AbortSignal = neverAborted): Promise<T> {
     const since = this.clock.now();
     for (;;) {
       try {
@@ -266,23 +271,25 @@ export class ClientLink {
 
   /** @internal Calls `subscriber` with each message, in the order in which they arrive over all subjects. Returns how to unsubscribe. */
   subscribe(subject: string, subscriber: Subscriber): () => void {
-    let shared = this.#subscriptions.get(subject);
-    if (shared === undefined) {
-      const by = new Set<Subscriber>();
-      const callback = (error: Error | null, message: Msg): void => {
-        if (error === null) for (const one of by) deliver(one, message);
-      };
-      shared = { on: this.#connection.subscribe(subject, { callback }), by };
-      this.#subscriptions.set(subject, shared);
-    }
-    const { on, by } = shared;
-    by.add(subscriber);
+    const { subscription, subscribers } =
+      this.#subscriptions.get(subject) ?? this.#openSubscription(subject);
+    subscribers.add(subscriber);
     return () => {
-      by.delete(subscriber);
-      if (by.size > 0) return;
-      on.unsubscribe();
+      subscribers.delete(subscriber);
+      if (subscribers.size > 0) return;
+      subscription.unsubscribe();
       this.#subscriptions.delete(subject);
     };
+  }
+
+  #openSubscription(subject: string): SharedSubscription {
+    const subscribers = new Set<Subscriber>();
+    const callback = (error: Error | null, message: Msg): void => {
+      if (error === null) for (const subscriber of subscribers) deliver(subscriber, message);
+    };
+    const shared = { subscription: this.#connection.subscribe(subject, { callback }), subscribers };
+    this.#subscriptions.set(subject, shared);
+    return shared;
   }
 
   /** Responds to requests with the result or the error of `handler`. `name` is ACTOR in `natswarm.v1.actor.PROGRAM.ACTOR.VERB`. */
@@ -325,6 +332,16 @@ function deliver(subscriber: Subscriber, message: Msg): void {
   } catch {
     // Another program sent a malformed message.
   }
+}
+
+/** Returns the result in a reply, or throws its error as a `SwarmError`. */
+function answerIn(reply: Reply): BusAnswer {
+  const { result, index = 0, next, warnings } = reply;
+  if (reply.ok)
+    return { result, index, ...(next !== undefined && { next }), ...(warnings && { warnings }) };
+  const { code = 'Unknown', message = 'no reason given', reason } = reply.error ?? {};
+  // A removed client is about to be disconnected. It gets `Unauthenticated` now, as it will for all requests after that.
+  throw new SwarmError(reason === 'client-removed' ? 'Unauthenticated' : code, message, reason);
 }
 
 function asSwarmError(subject: string, error: unknown): SwarmError {

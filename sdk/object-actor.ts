@@ -1,5 +1,11 @@
 // The xstate machine that the actors for services, nodes, tasks and releases share. The machine only holds the state. Its child, the
 // driver, reads the object from the managers (the result is a "view"), sends the commands, and reports back to the machine.
+//
+// Example: a service actor receives `{ type: 'scale', replicas: 3 }`.
+// 1. The machine sets its outcome to `pending`, and forwards the command to the driver.
+// 2. The driver sends the command. Until the managers respond, the command is "open".
+// 3. The driver reads the service after each change, and reports every view to the machine in a `seen` event.
+// 4. Once a view shows 3 running replicas, the outcome becomes `succeeded`. It stays so until the next command.
 
 import {
   type ActorRef,
@@ -143,6 +149,114 @@ interface DriverState<Command, Requested> {
   outcome: Outcome;
 }
 
+/**
+ * Creates an actor that follows one object. It starts in `unknown`, ends in `gone`, and fails with a `SwarmError` if the managers reject
+ * the client.
+ */
+export function objectActor<
+  Input extends WithSwarm,
+  View,
+  State extends string,
+  Command extends EventObject,
+  Requested = unknown,
+>(
+  kind: ObjectKind<Input, View, State, Command, Requested>,
+): ObjectActor<Input, View, State, Command> {
+  const commandTransitions = commandTransitionsOf(kind.id, kind.commands);
+  const machine = setup({
+    types: {
+      context: {} as WithSwarm & ObjectContext<unknown>,
+      events: {} as Report,
+      input: {} as WithSwarm,
+    },
+    actors: { driver: driverOf(kind) },
+    actions: {
+      begin: assign({ error: undefined, outcome: 'pending' }),
+      note: assign(({ event }) => ({
+        ...('outcome' in event && { outcome: event.outcome }),
+        ...('view' in event && { view: event.view }),
+        ...('error' in event && { error: event.error }),
+      })),
+    },
+  }).createMachine({
+    id: kind.id,
+    context: ({ input }) => ({ ...input, view: undefined, error: undefined, outcome: 'pending' }),
+    invoke: {
+      id: kind.id,
+      src: 'driver',
+      input: ({ context }) => ({ ...context, state: { open: 0, outcome: 'pending' } }),
+    },
+    initial: 'unknown',
+    on: {
+      ...commandTransitions,
+      // An unknown command also goes to the driver, which refuses it. Otherwise the previous outcome would pass for its result.
+      '*': {
+        guard: ({ event }) => !event.type.startsWith('xstate.'),
+        actions: ['begin', forwardTo(kind.id)],
+      },
+      seen: kind.states.map((state) => ({
+        guard: ({ event }: { event: { readonly state: string } }) => event.state === state,
+        target: `.${state}`,
+        actions: 'note' as const,
+      })),
+      refused: { actions: 'note' },
+      gone: { target: '.gone', actions: 'note' },
+      disconnected: {
+        actions: ({ event }) => {
+          throw event.error;
+        },
+      },
+    },
+    states: {
+      unknown: {},
+      ...Object.fromEntries(kind.states.map((state) => [state, {}])),
+      gone: { type: 'final' },
+    },
+  });
+  // xstate cannot infer states and events from a table
+  return machine as unknown as ObjectActor<Input, View, State, Command>;
+}
+
+/** Returns a transition for each command. It forwards the command to the driver, and enters the command's state if it has one. */
+function commandTransitionsOf(
+  driverId: string,
+  statesByCommand: Readonly<Record<string, string | undefined>>,
+): object {
+  const transitions = Object.entries(statesByCommand).map(([type, state]) => {
+    const actions = ['begin', forwardTo(driverId)];
+    return [type, state ? { target: `.${state}`, actions } : { actions }] as const;
+  });
+  return Object.fromEntries(transitions);
+}
+
+type Driver<Command, Requested> = CallbackActorLogic<
+  EventObject,
+  WithSwarm & { state: DriverState<Command, Requested> }
+>;
+
+/** Wraps an `ObjectDriver` as the xstate callback actor that the machine invokes. */
+function driverOf<Input extends WithSwarm, View, Command extends EventObject, Requested>(
+  kind: ObjectKind<Input, View, string, Command, Requested>,
+): Driver<Command, Requested> {
+  const driver: Driver<Command, Requested> = fromCallback(({ input, sendBack, receive }) => {
+    const { state, ...given } = input;
+    requireConnection(given.swarm);
+    const objectDriver = new ObjectDriver(kind, given as Input, state, sendBack);
+    const fail = (error: unknown): void => objectDriver.fail(error, 'unknown');
+    objectDriver.follow().catch(fail);
+    receive((command) => {
+      objectDriver.command(command as Command).catch(fail);
+    });
+    return () => objectDriver.stop();
+  });
+  // The driver mutates its state, so it is copied on persisting and restoring. Otherwise later changes would alter the snapshot.
+  driver.getPersistedSnapshot = driver.restoreSnapshot = (snapshot: Snapshot<unknown>) => {
+    const { input, ...otherFields } = snapshot as ReturnType<typeof driver.getInitialSnapshot>;
+    return { ...otherFields, input: { ...input, state: { ...input.state } } };
+  };
+  return driver;
+}
+
 /** Reads an object after each of its changes, and sends commands in order. */
 class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, Requested> {
   readonly #kind: ObjectKind<Input, View, string, Command, Requested>;
@@ -168,31 +282,42 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
 
   /** Reads and reports the object after each change, until it is removed, the connection closes or the actor stops. */
   async follow(): Promise<void> {
-    // A command that was open when the actor was persisted is not repeated: it may have been applied, and a second rollback would undo the
-    // first.
-    if (this.#state.open > 0) {
-      [this.#state.open, this.#state.outcome] = [0, 'pending'];
-      const text = 'the actor was persisted before its command had a response';
-      this.fail(new SwarmError('Unavailable', text), 'unknown');
-    }
+    this.#abandonRestoredCommands();
     const read = () => this.#turns.run(() => this.#read());
     const options = { signal: this.#end.signal, awaitsLeader: true };
+    // `#read` reports each view itself, so the loop has no body.
     for await (const _ of followObject(this.#input.swarm, read, options));
     if (this.#state.outcome === 'pending')
       throw new SwarmError('Unavailable', 'the connection was closed');
   }
 
+  /**
+   * Reports the outcome `unknown` if commands were open when the actor was persisted. They are not repeated: they may have been applied,
+   * and a second rollback would undo the first.
+   */
+  #abandonRestoredCommands(): void {
+    const hasOpenCommands = this.#state.open > 0;
+    if (!hasOpenCommands) return;
+    this.#state.open = 0;
+    this.#state.outcome = 'pending';
+    const text = 'the actor was persisted before its command had a response';
+    this.fail(new SwarmError('Unavailable', text), 'unknown');
+  }
+
   /** Sends a command after all earlier ones, and then reads the object to report the result. */
   command(command: Command): Promise<void> {
+    const isIdle = this.#state.open === 0;
+    const isEarlierPending = this.#state.applied !== undefined && this.#state.outcome === 'pending';
     // A command begins a new outcome, unless an earlier command is still open or pending. In that case they share one.
-    const beginsOutcome =
-      this.#state.open === 0 &&
-      (this.#state.applied === undefined || this.#state.outcome !== 'pending');
+    const beginsOutcome = isIdle && !isEarlierPending;
     // The previous command's update may have been rolled back since the last read. This command would hide that, so read first.
-    const mustReadFirst = this.#state.open === 0 && !beginsOutcome;
+    const mustReadFirst = isIdle && isEarlierPending;
     this.#state.open += 1;
     return this.#turns.run(async () => {
-      if (beginsOutcome) [this.#state.outcome, this.#state.asked] = ['pending', undefined];
+      if (beginsOutcome) {
+        this.#state.outcome = 'pending';
+        this.#state.asked = undefined;
+      }
       let outage: unknown;
       try {
         if (mustReadFirst) await this.#read();
@@ -211,9 +336,9 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
   }
 
   async #send(command: Command): Promise<void> {
-    const known = Object.keys(this.#kind.commands);
-    if (!known.includes(command.type)) {
-      const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, known)}`;
+    const commandTypes = Object.keys(this.#kind.commands);
+    if (!commandTypes.includes(command.type)) {
+      const text = `a ${this.#kind.id} has no command "${command.type}"${didYouMean(command.type, commandTypes)}`;
       throw new SwarmError('InvalidArgument', text);
     }
     this.#state.asked = await this.#kind.send?.(
@@ -228,8 +353,10 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
   /** Reports an error with this outcome. If the managers reject the client itself, the actor fails and the driver stops. */
   fail(cause: unknown, outcome: Outcome): void {
     const error = cause instanceof SwarmError ? cause : new SwarmError('Unknown', String(cause));
-    if (error.code !== 'Unauthenticated')
-      return this.#report({ type: 'refused', error, outcome: this.#conclude(outcome) });
+    if (error.code !== 'Unauthenticated') {
+      this.#recordOutcome(outcome);
+      return this.#report({ type: 'refused', error, outcome: this.#outcomeToReport() });
+    }
     this.#report({ type: 'disconnected', error });
     // xstate does not stop the children of an actor that has failed
     this.stop();
@@ -250,23 +377,28 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     const reading = await this.#withLeader((signal) => this.#kind.read(this.#input, signal));
     const isRemoving = this.#state.applied?.type === 'remove';
     if (reading === undefined) {
-      const outcome = this.#conclude(isRemoving ? 'succeeded' : 'removed');
-      // Once the object is gone, only a `remove` command counts as a success, and nothing can remain pending.
-      const isOvertakenByRemoval =
-        outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
-      this.#report({ type: 'gone', outcome: isOvertakenByRemoval ? 'removed' : outcome });
+      this.#reportGone(isRemoving);
       return undefined;
     }
     const { view } = reading;
     const observedOutcome = isRemoving ? 'pending' : await this.#outcomeIn(reading);
+    const isIdle = this.#state.open === 0;
     // While commands are open, the outcome stays pending, because they may still repair a failure. Only a rollback is final.
-    const outcome = this.#conclude(
-      this.#state.open === 0 || observedOutcome === 'rolled-back' ? observedOutcome : 'pending',
-    );
-    if (this.#state.open === 0)
+    if (isIdle || observedOutcome === 'rolled-back') this.#recordOutcome(observedOutcome);
+    if (isIdle) {
+      const { outcome } = this.#state;
       this.#report({ type: 'seen', state: this.#kind.stateOf(view), view, outcome });
+    }
     this.#pollWhilePending(Math.min(pollMs, reading.unprovenMs ?? pollMs));
     return reading;
+  }
+
+  /** Reports that the object does not exist. From then on only a `remove` command counts as a success, and nothing can remain pending. */
+  #reportGone(isRemoving: boolean): void {
+    this.#recordOutcome(isRemoving ? 'succeeded' : 'removed');
+    const outcome = this.#outcomeToReport();
+    const isOvertakenByRemoval = outcome === 'pending' || (outcome === 'succeeded' && !isRemoving);
+    this.#report({ type: 'gone', outcome: isOvertakenByRemoval ? 'removed' : outcome });
   }
 
   /**
@@ -275,7 +407,8 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
    */
   async #outcomeIn({ view, unprovenMs }: Reading<View>): Promise<Outcome> {
     const outcome = this.#kind.outcomeOf(view, this.#state.applied);
-    if (outcome !== 'succeeded' || this.#state.outcome !== 'pending') return outcome;
+    const isNewSuccess = outcome === 'succeeded' && this.#state.outcome === 'pending';
+    if (!isNewSuccess) return outcome;
     if (unprovenMs !== undefined) return 'pending';
     const requested = this.#state.asked;
     if (requested === undefined) return 'succeeded';
@@ -309,111 +442,19 @@ class ObjectDriver<Input extends WithSwarm, View, Command extends EventObject, R
     }, afterMs);
   }
 
-  /** Records `outcome` unless a final one is already recorded. Returns the outcome to report: `pending` while a command is open. */
-  #conclude(outcome: Outcome): Outcome {
+  /** Records `outcome` unless a final one is already recorded. */
+  #recordOutcome(outcome: Outcome): void {
     if (this.#state.outcome === 'pending') this.#state.outcome = outcome;
+  }
+
+  /** Returns the recorded outcome, or `pending` while a command is open. */
+  #outcomeToReport(): Outcome {
     return this.#state.open === 0 ? this.#state.outcome : 'pending';
   }
 
   #report(report: Report): void {
     if (!this.#end.signal.aborted) this.#sendBack(report);
   }
-}
-
-type Driver<C, A> = CallbackActorLogic<EventObject, WithSwarm & { state: DriverState<C, A> }>;
-
-/** Wraps an `ObjectDriver` as the xstate callback actor that the machine invokes. */
-function driverOf<Input extends WithSwarm, View, Command extends EventObject, Requested>(
-  kind: ObjectKind<Input, View, string, Command, Requested>,
-): Driver<Command, Requested> {
-  const driver: Driver<Command, Requested> = fromCallback(({ input, sendBack, receive }) => {
-    const { state, ...given } = input;
-    requireConnection(given.swarm);
-    const objectDriver = new ObjectDriver(kind, given as Input, state, sendBack);
-    const fail = (error: unknown): void => objectDriver.fail(error, 'unknown');
-    objectDriver.follow().catch(fail);
-    receive((command) => {
-      objectDriver.command(command as Command).catch(fail);
-    });
-    return () => objectDriver.stop();
-  });
-  // The driver mutates its state, so it is copied on persisting and restoring. Otherwise later changes would alter the snapshot.
-  driver.getPersistedSnapshot = driver.restoreSnapshot = (snapshot: Snapshot<unknown>) => {
-    const { input, ...rest } = snapshot as ReturnType<typeof driver.getInitialSnapshot>;
-    return { ...rest, input: { ...input, state: { ...input.state } } };
-  };
-  return driver;
-}
-
-/**
- * Creates an actor that follows one object. It starts in `unknown`, ends in `gone`, and fails with a `SwarmError` if the managers reject
- * the client.
- */
-export function objectActor<
-  Input extends WithSwarm,
-  View,
-  State extends string,
-  Command extends EventObject,
-  Requested = unknown,
->(
-  kind: ObjectKind<Input, View, State, Command, Requested>,
-): ObjectActor<Input, View, State, Command> {
-  const commands = Object.entries<State | undefined>(kind.commands).map(([type, state]) => [
-    type,
-    { ...(state && { target: `.${state}` }), actions: ['begin', forwardTo(kind.id)] },
-  ]);
-  const machine = setup({
-    types: {
-      context: {} as WithSwarm & ObjectContext<unknown>,
-      events: {} as Report,
-      input: {} as WithSwarm,
-    },
-    actors: { driver: driverOf(kind) },
-    actions: {
-      begin: assign({ error: undefined, outcome: 'pending' }),
-      note: assign(({ event }) => ({
-        ...('outcome' in event && { outcome: event.outcome }),
-        ...('view' in event && { view: event.view }),
-        ...('error' in event && { error: event.error }),
-      })),
-    },
-  }).createMachine({
-    id: kind.id,
-    context: ({ input }) => ({ ...input, view: undefined, error: undefined, outcome: 'pending' }),
-    invoke: {
-      id: kind.id,
-      src: 'driver',
-      input: ({ context }) => ({ ...context, state: { open: 0, outcome: 'pending' } }),
-    },
-    initial: 'unknown',
-    on: {
-      ...(Object.fromEntries(commands) as object),
-      // An unknown command also goes to the driver, which refuses it. Otherwise the previous outcome would pass for its result.
-      '*': {
-        guard: ({ event }) => !event.type.startsWith('xstate.'),
-        actions: ['begin', forwardTo(kind.id)],
-      },
-      seen: kind.states.map((state) => ({
-        guard: ({ event }: { event: { readonly state: string } }) => event.state === state,
-        target: `.${state}`,
-        actions: 'note' as const,
-      })),
-      refused: { actions: 'note' },
-      gone: { target: '.gone', actions: 'note' },
-      disconnected: {
-        actions: ({ event }) => {
-          throw event.error;
-        },
-      },
-    },
-    states: {
-      unknown: {},
-      ...Object.fromEntries(kind.states.map((state) => [state, {}])),
-      gone: { type: 'final' },
-    },
-  });
-  // xstate cannot infer states and events from a table
-  return machine as unknown as ObjectActor<Input, View, State, Command>;
 }
 
 /**

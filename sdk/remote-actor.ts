@@ -68,12 +68,12 @@ export class RemoteActor {
 
   /** Yields the current state, then the latest after each change, until the signal aborts. Waits if the actor's client has not started yet. */
   async *follow(signal?: AbortSignal): AsyncGenerator<ActorView, void> {
+    // States arrive in two ways: the actor publishes each change, and this loop requests the state at the start and after a reconnect.
     /** The newest state that has not been yielded yet. */
-    let next: ActorView | undefined;
+    let pending: ActorView | undefined;
     /** Whether the state has to be requested, because published messages may have been lost. */
     let mustFetch = true;
-    /** The state that was yielded last. */
-    let last: ActorView | undefined;
+    let lastYielded: ActorView | undefined;
     let isOver = signal?.aborted === true;
     let wake = (): void => undefined;
     const end = (): void => {
@@ -87,7 +87,7 @@ export class RemoteActor {
     signal?.addEventListener('abort', end, { once: true });
     const unsubscribes = [
       this.#link.subscribe(this.#subject('state'), (message) => {
-        next = message.json();
+        pending = message.json();
         wake();
       }),
       this.#link.onReconnect(refetch),
@@ -99,25 +99,36 @@ export class RemoteActor {
       while (!isOver) {
         if (mustFetch) {
           mustFetch = false;
-          const published = next;
-          next = undefined;
-          const response = await this.#fetchView(last !== undefined, signal);
-          // The next state to yield is the first of these that applies:
-          // - a state that was published during the request (already in `next`);
-          // - the response;
-          // - `stopped`, if the actor no longer runs but was last seen active, because its final state was then lost;
-          // - a state that was published before the request (`published`).
-          const wasActive = (published ?? last)?.status === 'active';
-          next ??= response ?? (wasActive ? { status: 'stopped' } : published);
+          const publishedBefore = pending;
+          pending = undefined;
+          const response = await this.#fetchView(lastYielded !== undefined, signal);
+          // A state that was published during the request is already in `pending`, and takes precedence over the response.
+          pending ??= response ?? finalViewOf(publishedBefore, lastYielded);
         }
-        const view = next;
-        next = undefined;
-        if (view !== undefined) yield (last = view);
-        else if (!mustFetch && !isOver) await new Promise<void>((resolve) => (wake = resolve));
+        if (pending !== undefined) {
+          lastYielded = pending;
+          pending = undefined;
+          yield lastYielded;
+        } else if (!mustFetch && !isOver) {
+          await new Promise<void>((resolve) => (wake = resolve));
+        }
       }
     } finally {
       signal?.removeEventListener('abort', end);
       for (const stop of unsubscribes) stop();
     }
   }
+}
+
+/**
+ * Returns the state to yield for an actor that no longer runs, if any. If it was last seen active, the message with its final state was
+ * lost, so it is reported as `stopped`.
+ * @param unyielded the last state that the actor has published, unless the caller already has it
+ */
+function finalViewOf(
+  unyielded: ActorView | undefined,
+  lastYielded: ActorView | undefined,
+): ActorView | undefined {
+  const wasActive = (unyielded ?? lastYielded)?.status === 'active';
+  return wasActive ? { status: 'stopped' } : unyielded;
 }

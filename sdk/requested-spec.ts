@@ -1,4 +1,6 @@
 // Tracks what a service actor's commands have requested of the service's spec, and checks whether another client has overwritten it.
+// Example: an actor scales a service to 3 replicas, and another client then scales it to 5. The service converges, but repeating the
+// actor's patch would change the spec, so the actor's change was overwritten.
 
 import { limits } from '../domain/common/limits.ts';
 import type { ServiceSpec } from '../domain/model/spec.ts';
@@ -18,7 +20,7 @@ export interface RequestedSpec {
 }
 
 /** The docker CLI sorts these lists with every update. */
-const unordered = new Set([
+const unorderedLists = new Set([
   'Mounts',
   'Ulimits',
   'Networks',
@@ -28,8 +30,9 @@ const unordered = new Set([
   'CapabilityDrop',
 ]);
 
-const sorted = (key: string, value: unknown): unknown =>
-  unordered.has(key) && Array.isArray(value)
+/** A replacer for `JSON.stringify` that sorts those lists, so that their order does not count as a difference. */
+const sortUnorderedLists = (key: string, value: unknown): unknown =>
+  unorderedLists.has(key) && Array.isArray(value)
     ? value.map((item) => JSON.stringify(item)).sort()
     : value;
 
@@ -38,7 +41,7 @@ export function withPatch(requested: RequestedSpec | undefined, changes: object)
   // `true` keeps the nulls, because the result is itself a patch, in which they remove fields.
   const patch = mergePatch(serviceType.schema, requested?.patch, changes, true) as object;
   if (JSON.stringify(patch).length <= limits.specBytesMax) return { ...requested, patch };
-  // removals add up without a limit, unlike the spec
+  // A patch can outgrow the spec, because each removed field stays in it as a null.
   throw new SwarmError('Unavailable', 'too many changes share one outcome to check them all');
 }
 
@@ -56,21 +59,32 @@ export async function hasRequestedChanges(
   // Repeat the commands on the current spec. Of a rollback, only the task template is checked.
   const { TaskTemplate } = restored ?? spec;
   const repeated = mergePatch(serviceType.schema, { ...spec, TaskTemplate }, patch);
-  const storedNetworkIds = spec.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
-  // the managers append the proxy's network to a service with routes
-  const proxyNetworkId = checkHttpLabels(spec.Labels) && storedNetworkIds.at(-1);
-  // Makes a spec comparable: it fills in defaults, turns network names into IDs, drops the proxy's network and sorts the lists.
-  const normalized = async (input: unknown): Promise<string> => {
-    const replicas = (): number => spec.Mode.Replicated?.Replicas ?? 1;
-    const whole = convertServiceSpec(input, { apiVersion: '', newName: () => '', replicas });
-    const networks = await Promise.all(
-      (whole.TaskTemplate.Networks ?? []).map(async ({ Target, ...rest }) => ({
-        ...rest,
+  const normalized = normalizerFor(spec, idOf);
+  return sameData(JSON.parse(await normalized(repeated)), JSON.parse(await normalized(spec)));
+}
+
+/**
+ * Returns a function that turns a variant of the stored spec into comparable JSON. That function fills in defaults, turns network names
+ * into IDs, drops the proxy's network and sorts the unordered lists.
+ */
+function normalizerFor(
+  stored: ServiceSpec,
+  idOf: (network: string) => Promise<string>,
+): (variant: unknown) => Promise<string> {
+  const storedNetworkIds = stored.TaskTemplate.Networks?.map(({ Target }) => Target) ?? [];
+  // The managers append the proxy's network to a service with HTTP routes.
+  const proxyNetworkId = checkHttpLabels(stored.Labels) && storedNetworkIds.at(-1);
+  const replicas = (): number => stored.Mode.Replicated?.Replicas ?? 1;
+  return async (variant) => {
+    const spec = convertServiceSpec(variant, { apiVersion: '', newName: () => '', replicas });
+    const networksWithIds = await Promise.all(
+      (spec.TaskTemplate.Networks ?? []).map(async ({ Target, ...attachment }) => ({
+        ...attachment,
         Target: storedNetworkIds.includes(Target) ? Target : await idOf(Target),
       })),
     );
-    const Networks = networks.filter(({ Target }) => Target !== proxyNetworkId);
-    return JSON.stringify({ ...whole, TaskTemplate: { ...whole.TaskTemplate, Networks } }, sorted);
+    const Networks = networksWithIds.filter(({ Target }) => Target !== proxyNetworkId);
+    const TaskTemplate = { ...spec.TaskTemplate, Networks };
+    return JSON.stringify({ ...spec, TaskTemplate }, sortUnorderedLists);
   };
-  return sameData(JSON.parse(await normalized(repeated)), JSON.parse(await normalized(spec)));
 }

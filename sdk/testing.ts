@@ -130,9 +130,15 @@ export class TestSwarm {
       return task.id;
     };
     let id = '';
-    await this.#until(`a task of ${target} is running`, () =>
-      tasks().some((task) => (id = crash(task) ?? '') !== ''),
-    );
+    // Ends the first of the target's containers that is running, stores its task's ID in `id`, and returns whether there was one.
+    const tryCrashOne = (): boolean => {
+      for (const task of tasks()) {
+        id = crash(task) ?? '';
+        if (id !== '') return true;
+      }
+      return false;
+    };
+    await this.#until(`a task of ${target} is running`, tryCrashOne);
     await this.#until(`task ${id} has exited`, () => !isRunning(view.task(id)));
     return id;
   }
@@ -197,11 +203,12 @@ export class TestSwarm {
 
   async #until(what: string, condition: () => boolean): Promise<void> {
     const end = systemClock.now() + timeoutMs;
-    for (; ; await pause(systemClock, pollMs, this.#closed.signal)) {
+    for (;;) {
       this.#requireOpen();
       if (condition()) return;
       if (systemClock.now() > end)
         throw new SwarmError('DeadlineExceeded', `timed out waiting until ${what}`);
+      await pause(systemClock, pollMs, this.#closed.signal);
     }
   }
 
