@@ -1,3 +1,8 @@
+/**
+ * Decides which services must stay on their nodes during a migration. When a node leaves the old swarm, that swarm would restart its tasks
+ * elsewhere, and the new swarm would start them on whichever node has joined. A database would then run without its volume.
+ * A *hold* prevents that with `node.hostname` constraints. A node *fits* a service if it is not down and meets the service's constraints.
+ */
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import { shellWord } from '../../domain/common/shell.ts';
 import { nodeMatches, parseConstraints } from '../../domain/spec/constraint.ts';
@@ -25,23 +30,39 @@ export interface ServiceHold {
  */
 export function holdsOf(found: FoundSwarm, once: readonly string[] = []): readonly ServiceHold[] {
   const hostNetwork = found.networks.find(({ Name }) => Name === 'host')?.Id;
-  return found.services.flatMap((service): ServiceHold[] => {
-    const { Spec } = service;
-    const fitting = fittingNodes(service, found.nodes);
-    const withoutRoles = constraintsOf(Spec).filter((one) => !isRoleConstraint(one));
-    const fittingInAnyRole = nodesMatching(withoutRoles, found.nodes);
-    const nodes = nodesInUse(service, fitting, found).map(hostnameOf);
-    const mustRunOnce = once.includes(Spec.Name);
-    const isTemporary = !hasData(Spec) && !mustRunOnce;
-    // The service can move now if its constraints allow nodes that it does not use, or later if only `node.role` excludes some nodes.
-    const mayMoveNow = fitting.length > nodes.length;
-    const mayMoveByRole = fittingInAnyRole.length > fitting.length;
-    const needsDataHold = mayMoveNow && !isTemporary;
-    const needsRoleHold = mayMoveByRole && (mustRunOnce || dependsOnNode(Spec, hostNetwork));
-    if (nodes.length === 0 || !(needsDataHold || needsRoleHold)) return [];
-    const others = fittingInAnyRole.map(hostnameOf).filter((name) => !nodes.includes(name));
-    return [{ service, nodes, constraints: hostnameConstraints(nodes, others), isTemporary }];
+  return found.services.flatMap((service) => {
+    const mustRunOnce = once.includes(service.Spec.Name);
+    return holdFor(service, found, { mustRunOnce, hostNetwork }) ?? [];
   });
+}
+
+/** Returns one service's hold, or undefined if it needs none. `hostNetwork` is the ID of the network "host". */
+function holdFor(
+  service: ApiService,
+  found: FoundSwarm,
+  {
+    mustRunOnce,
+    hostNetwork,
+  }: { readonly mustRunOnce: boolean; readonly hostNetwork: string | undefined },
+): ServiceHold | undefined {
+  const { Spec } = service;
+  const fitting = fittingNodes(service, found.nodes);
+  const withoutRoles = constraintsOf(Spec).filter((one) => !isRoleConstraint(one));
+  const fittingInAnyRole = nodesMatching(withoutRoles, found.nodes);
+  const nodes = nodesInUse(service, fitting, found).map(hostnameOf);
+  if (nodes.length === 0) return undefined;
+
+  // The service can move now if its constraints allow nodes that it does not use.
+  const mayMoveNow = fitting.length > nodes.length;
+  const isTemporary = !hasData(Spec) && !mustRunOnce;
+  const needsDataHold = mayMoveNow && !isTemporary;
+  // It can move after a role change if only `node.role` excludes some nodes.
+  const mayMoveByRole = fittingInAnyRole.length > fitting.length;
+  const needsRoleHold = mayMoveByRole && (mustRunOnce || dependsOnNode(Spec, hostNetwork));
+  if (!needsDataHold && !needsRoleHold) return undefined;
+
+  const excluded = fittingInAnyRole.map(hostnameOf).filter((name) => !nodes.includes(name));
+  return { service, nodes, constraints: hostnameConstraints(nodes, excluded), isTemporary };
 }
 
 /** Returns the nodes with the service's tasks. A global service, or one without tasks, may have used every fitting node. */
@@ -91,11 +112,12 @@ export const isJobSpec = ({ Mode }: Spec): boolean =>
  */
 export function dependsOnNode(spec: Spec, hostNetwork = 'host'): boolean {
   const { ContainerSpec, Networks = spec.Networks } = spec.TaskTemplate;
-  return (
-    (ContainerSpec?.Mounts ?? []).some(needsSameNode) ||
-    (spec.EndpointSpec?.Ports ?? []).some(({ PublishMode }) => PublishMode === 'host') ||
-    (Networks ?? []).some(({ Target }) => Target === hostNetwork)
+  const hasLocalMount = (ContainerSpec?.Mounts ?? []).some(needsSameNode);
+  const hasHostPort = (spec.EndpointSpec?.Ports ?? []).some(
+    ({ PublishMode }) => PublishMode === 'host',
   );
+  const usesHostNetwork = (Networks ?? []).some(({ Target }) => Target === hostNetwork);
+  return hasLocalMount || hasHostPort || usesHostNetwork;
 }
 
 function needsSameNode(mount: ApiMount): boolean {
@@ -114,7 +136,8 @@ export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwa
   const isPlaced = tasks.some(
     ({ ServiceID, NodeID }) => ServiceID === service.ID && fitting.some(({ ID }) => ID === NodeID),
   );
-  if (Mode.Replicated !== undefined && mount !== undefined && fitting.length > 1 && !isPlaced)
+  if (Mode.Replicated === undefined || mount === undefined) return;
+  if (fitting.length > 1 && !isPlaced)
     throw new Error(
       `it has no task, so the node with its data (${mount.Source}) is unknown. Pin it first: docker service update --constraint-add node.hostname==NODE ${shellWord(Name)}`,
     );
@@ -123,11 +146,9 @@ export function requireKnownHome(service: ApiService, { tasks, nodes }: FoundSwa
 /** Reports whether a mount's data is not on one node: a CSI volume, a volume of another driver than `local`, or NFS or CIFS. */
 function isShared({ Type, VolumeOptions }: ApiMount): boolean {
   const { Name, Options } = VolumeOptions?.DriverConfig ?? {};
-  return (
-    Type === 'cluster' ||
-    (Name || 'local') !== 'local' ||
-    /^(nfs|cifs)/.test(Options?.['type'] ?? '')
-  );
+  const hasOtherDriver = (Name || 'local') !== 'local';
+  const isNetworkFileSystem = /^(nfs|cifs)/.test(Options?.['type'] ?? '');
+  return Type === 'cluster' || hasOtherDriver || isNetworkFileSystem;
 }
 
 /** Returns the nodes that a service's constraints allow. */

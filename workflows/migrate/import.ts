@@ -1,3 +1,8 @@
+/**
+ * Recreates an exported swarm in the new one. Objects are created before those that refer to them: first the swarm's settings and node
+ * labels, then networks, configs, secrets and volumes, and services last. An object that cannot be created does not stop the import; its
+ * error is appended to the list `failed`.
+ */
 import { existsSync } from 'node:fs';
 import { type SendRequest, Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
@@ -29,7 +34,7 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
     throw new Error(
       `${host.url} (${host.from}) is in the swarm that was exported: name a manager of the new one with --host`,
     );
-  const Spec = merged(cluster.Spec, moved.Cluster.Spec);
+  const Spec = mergeSettings(cluster.Spec, moved.Cluster.Spec);
   if (!sameData(Spec, cluster.Spec))
     await sendRequest('POST', `/swarm/update?version=${cluster.Version.Index}`, Spec);
   // Show the key before the exported secret files are deleted. The swarm then has the only copy of the secrets, and a restarted manager
@@ -40,23 +45,28 @@ export async function importSwarm(host: DaemonHost, dir: string): Promise<readon
   if (moved.Ingress !== undefined) await replaceIngress(sendRequest, moved.Ingress, failed);
   await makeNetworks(sendRequest, moved, failed);
   await makeFiles(sendRequest, 'config', moved.Configs, failed, ({ Data }) => Data);
+  // A secret with a driver has no content of its own.
+  const secretContent = ({ Name, Driver }: MovedFile): string | undefined =>
+    Driver === undefined ? readSecret(dir, Name)?.toString('base64') : '';
   const hasAllSecrets = await makeFiles(
     sendRequest,
     'secret',
     moved.Secrets,
     failed,
-    ({ Name, Driver }) => (Driver === undefined ? readSecret(dir, Name)?.toString('base64') : ''),
+    secretContent,
   );
-  if (hasAllSecrets) {
-    removeSecrets(dir);
-    for (const file of moved.Secrets.map(({ Name }) => secretPath(dir, Name)).filter(existsSync))
-      progress(
-        `Kept ${file}: the export has no record of writing it. The swarm no longer needs it.`,
-      );
-  }
+  if (hasAllSecrets) deleteExportedSecrets(dir, moved.Secrets);
   await makeVolumes(sendRequest, moved.Volumes ?? [], failed);
   await makeServices(sendRequest, moved, failed);
   return failed;
+}
+
+/** Deletes the secret files that the export wrote, and names those that remain because the user has put them there. */
+function deleteExportedSecrets(dir: string, secrets: readonly MovedFile[]): void {
+  removeSecrets(dir);
+  const remainingFiles = secrets.map(({ Name }) => secretPath(dir, Name)).filter(existsSync);
+  for (const file of remainingFiles)
+    progress(`Kept ${file}: the export has no record of writing it. The swarm no longer needs it.`);
 }
 
 async function showUnlockKey(sendRequest: SendRequest): Promise<void> {
@@ -76,17 +86,14 @@ const parallelCreates = 8;
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Merges the exported swarm settings into the new swarm's spec, section by section. */
-const merged = (spec: object, given: object): object => ({
-  ...spec,
-  ...Object.fromEntries(
-    Object.entries(given as JsonObject)
-      .filter(([, value]) => value !== undefined && value !== null)
-      .map(([key, value]) => [
-        key,
-        { ...(spec as Record<string, object>)[key], ...(value as object) },
-      ]),
-  ),
-});
+function mergeSettings(spec: object, exported: object): object {
+  const merged: Record<string, object> = { ...spec };
+  for (const [name, section] of Object.entries(exported as JsonObject)) {
+    if (section === undefined || section === null) continue;
+    merged[name] = { ...merged[name], ...(section as object) };
+  }
+  return merged;
+}
 
 async function makeNetworks(
   sendRequest: SendRequest,
@@ -148,16 +155,12 @@ async function makeServices(
     return id;
   };
   const missing = moved.Services.filter(({ Name }) => !existing.has(Name));
-  for (let i = 0; i < missing.length; i += parallelCreates)
-    await Promise.all(
-      missing
-        .slice(i, i + parallelCreates)
-        .map((service) =>
-          attempt(`service ${service.Name}`, failed, async () =>
-            makeService(sendRequest, withIds(heldSpec(service, moved), idOf)),
-          ),
-        ),
+  const create = (service: Spec): Promise<void> =>
+    attempt(`service ${service.Name}`, failed, async () =>
+      makeService(sendRequest, withIds(heldSpec(service, moved), idOf)),
     );
+  for (let i = 0; i < missing.length; i += parallelCreates)
+    await Promise.all(missing.slice(i, i + parallelCreates).map(create));
 }
 
 /** Creates a service. A port or volume conflict is overridden (`remedyFor`), because the service has run like this in the old swarm. */
@@ -166,22 +169,29 @@ async function makeService(sendRequest: SendRequest, spec: Spec): Promise<void> 
     await sendRequest('POST', '/services/create', spec);
   } catch (error) {
     const [conflict] = userMessage(error).split('. ');
-    const [remedied, remedy] = remedyFor(error, spec) ?? [spec];
-    if (sameData(remedied, spec)) throw error;
-    progress(`service ${spec.Name}: ${conflict}; ${remedy}`);
-    await makeService(sendRequest, remedied);
+    const remedy = remedyFor(error, spec);
+    // An unchanged spec means that the remedy has been tried already.
+    if (remedy === undefined || sameData(remedy.spec, spec)) throw error;
+    progress(`service ${spec.Name}: ${conflict}; ${remedy.description}`);
+    await makeService(sendRequest, remedy.spec);
   }
 }
 
 /** Returns a spec that overrides a conflict over a host's port or a shared volume, with a description. Returns undefined otherwise. */
-function remedyFor(error: unknown, spec: Spec): readonly [Spec, string] | undefined {
+function remedyFor(
+  error: unknown,
+  spec: Spec,
+): { readonly spec: Spec; readonly description: string } | undefined {
   if (hasReason(error, 'port-in-use'))
-    return [
-      { ...spec, Labels: { ...spec.Labels, [takeOverLabel]: 'true' } },
-      `keeping it published with the label ${takeOverLabel}`,
-    ];
+    return {
+      spec: { ...spec, Labels: { ...spec.Labels, [takeOverLabel]: 'true' } },
+      description: `keeping it published with the label ${takeOverLabel}`,
+    };
   if (hasReason(error, 'volume-in-use'))
-    return [withExternalVolumes(spec), 'keeping it shared, as in the old swarm'];
+    return {
+      spec: withExternalVolumes(spec),
+      description: 'keeping it shared, as in the old swarm',
+    };
   return undefined;
 }
 

@@ -55,9 +55,13 @@ export const orderOf = (nodes: readonly ApiNode[]): readonly ApiNode[] =>
   nodes
     .filter(isPresent)
     .sort((a, b) => rankOf(a) - rankOf(b) || hostnameOf(a).localeCompare(hostnameOf(b)));
-const rankOf = ({ Spec, ManagerStatus }: ApiNode): number =>
-  Spec.Role === 'worker' ? 0 : ManagerStatus?.Leader === true ? 2 : 1;
 
+function rankOf({ Spec, ManagerStatus }: ApiNode): number {
+  if (Spec.Role === 'worker') return 0;
+  return ManagerStatus?.Leader === true ? 2 : 1;
+}
+
+/** Returns the sorted hostnames of the nodes that have a task of the service. */
 function nodesOf({ ID }: ApiService, { tasks, nodes }: FoundSwarm): readonly string[] {
   const ids = new Set(
     tasks.filter(({ ServiceID }) => ServiceID === ID).map(({ NodeID }) => NodeID),

@@ -18,21 +18,22 @@ import { helperName } from './secrets.ts';
 /** Returns a manager's `/info`. Rejects with the reason if the node is not a manager. */
 export async function managerInfo(host: DaemonHost): Promise<ApiInfo> {
   const info = await new Client(host).sendRequest<ApiInfo>('GET', '/info');
-  const { LocalNodeState: state, ControlAvailable, Error: swarmError } = info.Swarm;
-  if (ControlAvailable) return info;
-  const why =
-    state === 'inactive'
-      ? 'is not in a swarm'
-      : state === 'active'
-        ? 'is a worker, and only managers know the services'
-        : `is in an unhealthy swarm (${state}${swarmError && `: ${swarmError}`})`;
+  if (info.Swarm.ControlAvailable) return info;
+  const why = whyNotManager(info.Swarm);
   throw new Error(
     `${info.Name} (${host.url}) ${why}: run this on a manager, or specify its socket`,
   );
 }
 
+function whyNotManager({ LocalNodeState: state, Error: swarmError }: ApiInfo['Swarm']): string {
+  if (state === 'inactive') return 'is not in a swarm';
+  if (state === 'active') return 'is a worker, and only managers know the services';
+  return `is in an unhealthy swarm (${state}${swarmError && `: ${swarmError}`})`;
+}
+
+/** Reads all objects that a migration moves from a manager's Docker API. */
 export async function readSwarm(sendRequest: SendRequest): Promise<FoundSwarm> {
-  const [cluster, nodes, all, tasks, networks, secrets, configs, volumes, isNatswarm] =
+  const [cluster, nodes, allServices, tasks, networks, secrets, configs, volumes, isNatswarm] =
     await Promise.all([
       sendRequest<ApiCluster>('GET', '/swarm'),
       sendRequest<ApiNode[]>('GET', '/nodes'),
@@ -48,14 +49,18 @@ export async function readSwarm(sendRequest: SendRequest): Promise<FoundSwarm> {
       runsNatswarm(sendRequest),
     ]);
   // The temporary service that reads the secrets for an export is not migrated.
-  const services = all
+  const services = allServices
     .filter(({ Spec }) => Spec.Name !== helperName)
     .sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
-  const known = new Set(networks.flatMap(({ Id, Name }) => [Id, Name]));
-  const used = services.flatMap(({ Spec }) => Spec.TaskTemplate.Networks ?? Spec.Networks ?? []);
-  const others = new Set(used.map(({ Target = '' }) => Target).filter((id) => !known.has(id)));
-  // lists omit the networks that every engine has, such as "host"
-  for (const id of others) networks.push(...(await networkOf(sendRequest, id)));
+  // The list of networks omits those that every engine has, such as "host". Those that a service uses are requested by ID.
+  const listed = new Set(networks.flatMap(({ Id, Name }) => [Id, Name]));
+  const attachments = services.flatMap(
+    ({ Spec }) => Spec.TaskTemplate.Networks ?? Spec.Networks ?? [],
+  );
+  const unlisted = new Set(
+    attachments.map(({ Target = '' }) => Target).filter((id) => !listed.has(id)),
+  );
+  for (const id of unlisted) networks.push(...(await networkOf(sendRequest, id)));
   return { cluster, nodes, services, tasks, networks, secrets, configs, volumes, isNatswarm };
 }
 

@@ -2,6 +2,7 @@
  * Nodes change roles during a migration: the first one becomes a manager, and each of the others gets the role of its join token.
  * A `node.role` constraint then selects other nodes than before. For a service that depends on its node, the import therefore
  * replaces that constraint with hostname constraints. Adding them is not enough, because no node might satisfy both.
+ * The service is then *held*. After the migration, the user restores the roles and *releases* it with a command that is printed here.
  */
 import { asNode, hostnameOf } from '../../domain/model/api-node.ts';
 import type { ApiNode, Spec } from '../../domain/model/docker-api.ts';
@@ -33,12 +34,12 @@ function hostsMatching(
   constraints: readonly string[],
   nodes: readonly MovedNode[],
 ): readonly string[] {
-  const known = parseConstraints(constraints).filter(({ key }) =>
+  const checkable = parseConstraints(constraints).filter(({ key }) =>
     /^node\.(role$|hostname$|labels\.)/i.test(key),
   );
   const matches = ({ Hostname, ...Spec }: MovedNode): boolean => {
     const node = { ID: '', Version: { Index: 0 }, Spec, Description: { Hostname } };
-    return nodeMatches(known, asNode({ ...node, Status: { State: 'ready' } }));
+    return nodeMatches(checkable, asNode({ ...node, Status: { State: 'ready' } }));
   };
   return nodes.filter(matches).map(({ Hostname }) => Hostname);
 }
@@ -101,12 +102,33 @@ export function roleAdvice(
   nodes: readonly ApiNode[],
   services: readonly Spec[],
 ): readonly string[] {
-  const changedFrom = (role: MovedNode['Role']): readonly string[] =>
-    exported.Nodes.filter(({ Role }) => Role === role)
-      .map(({ Hostname }) => Hostname)
-      .filter((name) => nodes.some((node) => hostnameOf(node) === name && node.Spec.Role !== role));
+  const lines = roleChangeLines(exported, nodes);
+  const affected = exported.Services.filter(hasRoleConstraint).map(({ Name }) => Name);
+  if (lines.length > 0 && affected.length > 0)
+    lines.push(
+      `Warning: restore these roles before you redeploy ${listed(affected, 10)}. Until then, node.role constraints select other nodes than before, so tasks may stay pending, or start without their data or at another address. If one has started without its volume, "natswarm volume adopt VOLUME --node NODE" returns it to its data.`,
+    );
+  const releases = releaseLines(exported, services);
+  if (releases.length > 0)
+    lines.push(
+      'These services are held on their nodes by hostname instead of node.role. When all nodes have their original roles, restore their role constraints on a manager. This releases all but the replicas with data:',
+      ...releases,
+    );
+  return lines;
+}
+
+const hasRoleConstraint = (spec: Spec): boolean => constraintsOf(spec).some(isRoleConstraint);
+
+/** Returns a line for each node whose role differs from the exported one, with the command that restores it. */
+function roleChangeLines(exported: Exported, nodes: readonly ApiNode[]): string[] {
+  const changedFrom = (oldRole: MovedNode['Role']): readonly string[] => {
+    const hasOtherRole = (name: string): boolean =>
+      nodes.some((node) => hostnameOf(node) === name && node.Spec.Role !== oldRole);
+    const formerHolders = exported.Nodes.filter(({ Role }) => Role === oldRole);
+    return formerHolders.map(({ Hostname }) => Hostname).filter(hasOtherRole);
+  };
   // Promotions come first, because the last manager cannot be demoted.
-  const lines = [
+  return [
     ...changedFrom('manager').map(
       (name) =>
         `${name} was a manager and is now a worker; to change that: docker node promote ${shellWord(name)}`,
@@ -116,24 +138,15 @@ export function roleAdvice(
         `${name} was a worker and is now a manager; to change that: docker node demote ${shellWord(name)}`,
     ),
   ];
-  const hasRole = (spec: Spec): boolean => constraintsOf(spec).some(isRoleConstraint);
-  const affected = exported.Services.filter(hasRole).map(({ Name }) => Name);
-  if (lines.length > 0 && affected.length > 0)
-    lines.push(
-      `Warning: restore these roles before you redeploy ${listed(affected, 10)}. Until then, node.role constraints select other nodes than before, so tasks may stay pending, or start without their data or at another address. If one has started without its volume, "natswarm volume adopt VOLUME --node NODE" returns it to its data.`,
-    );
-  // Jobs are omitted, because an update would run them again.
-  const releases = exported.Services.filter((spec) => !isJobSpec(spec)).flatMap((spec) => {
+}
+
+/** Returns the commands that release the services that are still held. Jobs are omitted, because an update would run them again. */
+function releaseLines(exported: Exported, services: readonly Spec[]): readonly string[] {
+  return exported.Services.filter((spec) => !isJobSpec(spec)).flatMap((spec) => {
     const hold = roleHoldOf(spec, exported);
-    const isStillHeld = services.some((one) => one.Name === spec.Name && !hasRole(one));
+    const isStillHeld = services.some((one) => one.Name === spec.Name && !hasRoleConstraint(one));
     return hold !== undefined && isStillHeld ? [`  ${releaseCommand(spec, hold)}`] : [];
   });
-  if (releases.length > 0)
-    lines.push(
-      'These services are held on their nodes by hostname instead of node.role. When all nodes have their original roles, restore their role constraints on a manager. This releases all but the replicas with data:',
-      ...releases,
-    );
-  return lines;
 }
 
 /** Returns the constraints that users must add to their stack files, because a redeploy removes those that the migration has added. */

@@ -1,3 +1,11 @@
+/**
+ * The subcommands of `natswarm migrate`, in the order in which a user runs them:
+ *
+ * - `plan` describes the migration.
+ * - `export` writes the old swarm's objects to a directory.
+ * - `switch` moves one node. On the first node, it also creates the new swarm and imports the directory.
+ * - `import` repeats that import, after an interruption or a failure.
+ */
 import { readText } from '../../daemon/read-text.ts';
 import { progress } from '../../client/progress.ts';
 import { suggestionOrChoices } from '../../domain/common/nearest.ts';
@@ -92,19 +100,21 @@ export async function exportTo(dir: string, options: ExportOptions): Promise<str
   writeExport(dir, moved, contents);
   const first = orderOf(found.nodes).map(hostnameOf)[0] ?? '';
   const unread = wanted.filter((name) => !contents.has(name));
-  return [
+  const lines = [
     `Exported to ${dir}: ${moved.Services.length} services, ${contents.size} secrets. Keep it private.`,
-    ...unread.map(
-      (name) =>
-        `The content of secret ${name} is missing: write it to ${dir}/secrets/${name} (mode 0600)`,
-    ),
-    ...(first === info.Name
-      ? []
-      : [
-          `Copy the folder to ${first} (scp -rp), then remove the exported secrets from ${dir}/secrets here.`,
-        ]),
+  ];
+  for (const name of unread)
+    lines.push(
+      `The content of secret ${name} is missing: write it to ${dir}/secrets/${name} (mode 0600)`,
+    );
+  if (first !== info.Name)
+    lines.push(
+      `Copy the folder to ${first} (scp -rp), then remove the exported secrets from ${dir}/secrets here.`,
+    );
+  lines.push(
     `Next, on ${first}: natswarm migrate switch ${shellWord(dir)}${found.isNatswarm ? reverseFlags : ''}`,
-  ].join('\n');
+  );
+  return lines.join('\n');
 }
 
 /** Adds a hold's constraints to the service in the old swarm. Otherwise that swarm would start it elsewhere when its node leaves. */
@@ -137,7 +147,8 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
     encrypt: encrypts,
     force: isForced = false,
   } = options;
-  if ((dir === undefined) === (join === undefined))
+  const hasBothOrNeither = (dir === undefined) === (join === undefined);
+  if (hasBothOrNeither)
     throw new Error(
       'specify either the export directory (first node) or --join ADDRESS:PORT (other nodes)',
     );
@@ -147,11 +158,7 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
     throw new Error('migrate switch does not work over SSH; run it on the node');
   const node = { old, natswarm, advertiseAddr, dataPathAddr, isForced, encrypts };
   if (dir === undefined || join !== undefined) {
-    if (tokenFile === '-' && process.stdin.isTTY)
-      progress(
-        'Join token for this node’s role (docker swarm join-token worker or manager, on a manager of the new swarm), then Ctrl-D:',
-      );
-    const token = readText(tokenFile === '-' ? 0 : tokenFile).trim();
+    const token = readJoinToken(tokenFile);
     await switchNode({
       ...node,
       takesSocket: takeSocket === true,
@@ -163,6 +170,16 @@ export async function switchHere(dir: string | undefined, options: SwitchOptions
   const takesSocket = takeSocket ?? begin.Services.some(needsSocket);
   await switchNode({ ...node, takesSocket, aim: { begin } });
   return importAndWait(natswarm, dir, () => awaitNodes(natswarm, dir, takesSocket));
+}
+
+/** Reads the join token from a file, or from standard input if the file is `-`. */
+function readJoinToken(tokenFile: string): string {
+  const isStdin = tokenFile === '-';
+  if (isStdin && process.stdin.isTTY)
+    progress(
+      'Join token for this node’s role (docker swarm join-token worker or manager, on a manager of the new swarm), then Ctrl-D:',
+    );
+  return readText(isStdin ? 0 : tokenFile).trim();
 }
 
 /** Runs `natswarm migrate import`: creates the exported objects that the new swarm lacks. */

@@ -1,3 +1,12 @@
+/**
+ * Moves this node from the old swarm to the new one, for `natswarm migrate switch`:
+ *
+ * 1. Check everything that could keep the node out of the new swarm, and leave the old one. A manager is demoted first.
+ * 2. Start the natswarm daemon, and let it take Docker's socket if that is wanted.
+ * 3. Create the new swarm (the first node) or join it (the others), and wait until the node is active.
+ *
+ * The same steps lead back to Docker Swarm. In that direction, `old` is the natswarm daemon and `natswarm` is Docker Engine.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiInfo } from '../../api/view/info.ts';
@@ -48,8 +57,7 @@ interface Addresses {
 export async function switchNode(node: Switch): Promise<void> {
   const { old, natswarm, aim } = node;
   const { sendRequest } = new Client(natswarm);
-  // `forward` is the usual case. `left` means that an earlier run has already left the old swarm. `back` is a return to Docker Swarm:
-  // the names are then reversed, so `old` is the natswarm daemon and `natswarm` is Docker Engine.
+  // `forward` is the usual case. `left` means that an earlier run has already left the old swarm. `back` is a return to Docker Swarm.
   const direction = await directionOf(old, natswarm);
   const given = { AdvertiseAddr: node.advertiseAddr, DataPathAddr: node.dataPathAddr };
   const addresses = direction === 'left' ? given : await leaveOld(node, direction, given);
@@ -57,29 +65,39 @@ export async function switchNode(node: Switch): Promise<void> {
     await prepareEngine(natswarm);
     // Wait for the natswarm daemon before the engine joins. If the daemon started after the engine had joined a swarm, the daemon would
     // exit, and a rerun of this command could not query it.
-    await infoAt(old);
+    await awaitInfo(old);
   } else {
     // an interrupted move of the socket may have left the daemon without its engine
     if (isTakenSocket(old)) await takeOrWarn(old);
     await startDaemon();
   }
-  const { Name, Swarm } = await infoAt(natswarm);
+  const { Name, Swarm } = await awaitInfo(natswarm);
   const lacksSocket = node.takesSocket && direction !== 'back' && !hasSocket();
   if (Swarm.LocalNodeState === 'inactive') {
     if (lacksSocket) await takeOrWarn(old);
     await withProgress('joining', enter(sendRequest, aim, addresses));
   } else if (lacksSocket) warnOfSocket('the node has joined already');
-  let lastError = '';
-  await waitFor(`${Name} to be in the new swarm`, async () => {
-    const { Swarm: now } = await sendRequest<ApiInfo>('GET', '/info');
-    if (now.Error !== lastError) progress((lastError = now.Error));
-    return now.LocalNodeState === 'active' ? now : undefined;
-  });
+  await untilActive(sendRequest, Name);
   progress(`${Name} is in the new swarm`);
-  if ('begin' in aim && !node.encrypts && direction !== 'back') await optOut(sendRequest);
+  const isFirstNode = 'begin' in aim;
+  if (isFirstNode && !node.encrypts && direction !== 'back') await optOut(sendRequest);
 }
 
-const infoAt = (host: DaemonHost): Promise<ApiInfo> =>
+/** Waits until the node is active in the new swarm, and prints each new error that it reports meanwhile. */
+function untilActive(sendRequest: SendRequest, hostname: string): Promise<ApiInfo['Swarm']> {
+  let shownError = '';
+  return waitFor(`${hostname} to be in the new swarm`, async () => {
+    const { Swarm } = await sendRequest<ApiInfo>('GET', '/info');
+    if (Swarm.Error !== shownError) {
+      shownError = Swarm.Error;
+      progress(shownError);
+    }
+    return Swarm.LocalNodeState === 'active' ? Swarm : undefined;
+  });
+}
+
+/** Waits until the daemon at `host` responds, and resolves with its `/info`. */
+const awaitInfo = (host: DaemonHost): Promise<ApiInfo> =>
   waitFor(`natswarm daemon at ${host.url}${hasSystemd() ? '' : ' (start it now)'}`, () =>
     new Client(host).sendRequest<ApiInfo>('GET', '/info').catch(() => undefined),
   );
@@ -101,7 +119,7 @@ async function leaveOld(
   progress(
     `If this is interrupted, repeat it with --advertise-addr ${AdvertiseAddr}${DataPathAddr && ` --data-path-addr ${DataPathAddr}`}`,
   );
-  requireExport(Swarm, aim);
+  requireMatchingExport(Swarm, aim);
   // On the way back, the old swarm runs natswarm and the new swarm is Docker's, whose managers do not support this check.
   if ('manager' in aim && !(await runsNatswarm(sendRequest)))
     await requireManager(aim.manager, aim.token);
@@ -142,7 +160,7 @@ async function enter(
 }
 
 /** Checks that the export is from this node's swarm. After the node has left, the export may be the last copy of the swarm's objects. */
-function requireExport({ Cluster }: ApiInfo['Swarm'], aim: SwitchTarget): void {
+function requireMatchingExport({ Cluster }: ApiInfo['Swarm'], aim: SwitchTarget): void {
   if (!('begin' in aim) || Cluster === undefined || Cluster.ID === '') return;
   if (Cluster.ID !== aim.begin.Cluster.ID)
     throw new Error('the export is from a different swarm than this node’s');
@@ -171,16 +189,16 @@ async function leave(
   isForced: boolean,
 ): Promise<void> {
   const { sendRequest } = new Client(old);
-  for (const line of await attachedContainers(sendRequest)) progress(line);
-  let isLast = false;
+  for (const line of await lostNetworkWarnings(sendRequest)) progress(line);
+  let isLastManager = false;
   if (Swarm.ControlAvailable) {
     const outcome = await stepDown(old, Swarm.NodeID, isForced);
-    isLast = outcome === 'last-manager';
+    isLastManager = outcome === 'last-manager';
   }
   progress(`${Name} leaves the old swarm: its containers stop`);
   await withProgress(
     'stopping containers',
-    sendRequest('POST', `/swarm/leave?force=${isLast ? 1 : 0}`),
+    sendRequest('POST', `/swarm/leave?force=${isLastManager ? 1 : 0}`),
   );
   const leftoverNetworks = await networksLeft(sendRequest);
   if (leftoverNetworks.length > 0)
@@ -202,32 +220,33 @@ export function networksLeft(sendRequest: SendRequest, limitS = 30): Promise<rea
 }
 
 /** Returns a warning for each standalone container on a swarm network, because it keeps running but loses that network. */
-async function attachedContainers(sendRequest: SendRequest): Promise<readonly string[]> {
+async function lostNetworkWarnings(sendRequest: SendRequest): Promise<readonly string[]> {
   const networks = await swarmNetworks(sendRequest);
   const containers = await sendRequest<ApiContainer[]>('GET', '/containers/json');
-  return containers
-    .filter(({ Labels }) => Labels?.['com.docker.swarm.task.id'] === undefined)
-    .flatMap(({ Names: [name = ''], NetworkSettings }) =>
-      Object.keys(NetworkSettings.Networks ?? {})
-        .filter((network) => networks.some(({ Name }) => Name === network))
-        .map(
-          (network) =>
-            `container ${name.slice(1)} does not belong to a service and loses the network ${network}: recreate it afterwards`,
-        ),
+  const isSwarmNetwork = (name: string): boolean => networks.some(({ Name }) => Name === name);
+  const standalone = containers.filter(
+    ({ Labels }) => Labels?.['com.docker.swarm.task.id'] === undefined,
+  );
+  return standalone.flatMap(({ Names: [name = ''], NetworkSettings }) => {
+    const lostNetworks = Object.keys(NetworkSettings.Networks ?? {}).filter(isSwarmNetwork);
+    return lostNetworks.map(
+      (network) =>
+        `container ${name.slice(1)} does not belong to a service and loses the network ${network}: recreate it afterwards`,
     );
+  });
 }
 
-const othersOf = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
+const otherReadyNodes = (nodes: readonly ApiNode[], id: string): readonly ApiNode[] =>
   nodes.filter((node) => node.ID !== id && node.Status.State === 'ready');
 
 /** How long to wait for departed nodes to be shown as down, s. Docker shows them as ready for about 15 s. */
 const downDetectionS = 30;
 
 /** Throws unless this manager is the old swarm's last ready node, because the others would be left without a manager. */
-async function requireLast(sendRequest: SendRequest, id: string): Promise<void> {
+async function requireLastNode(sendRequest: SendRequest, id: string): Promise<void> {
   let others: readonly ApiNode[] = [];
   const checkAlone = async (): Promise<true | undefined> => {
-    others = othersOf(await sendRequest<ApiNode[]>('GET', '/nodes'), id);
+    others = otherReadyNodes(await sendRequest<ApiNode[]>('GET', '/nodes'), id);
     return others.length === 0 ? true : undefined;
   };
   await waitFor('the old swarm to notice which nodes have left', checkAlone, downDetectionS).catch(
@@ -251,8 +270,9 @@ async function stepDown(
   const { sendRequest } = new Client(old);
   const nodes = await sendRequest<ApiNode[]>('GET', '/nodes');
   const self = nodes.find((node) => node.ID === id);
-  if (!othersOf(nodes, id).some(({ Spec }) => Spec.Role === 'manager')) {
-    if (!isForced) await requireLast(sendRequest, id);
+  const hasOtherManager = otherReadyNodes(nodes, id).some(({ Spec }) => Spec.Role === 'manager');
+  if (!hasOtherManager) {
+    if (!isForced) await requireLastNode(sendRequest, id);
     return 'last-manager';
   }
   if (self !== undefined && self.Spec.Role !== 'worker')

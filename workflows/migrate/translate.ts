@@ -1,3 +1,10 @@
+/**
+ * Converts the objects of the old swarm into an export: the request bodies that recreate them in the new swarm.
+ *
+ * - Every object gets a new ID there, so references to networks, secrets, configs and nodes are rewritten to names.
+ * - Each object is validated as natswarm's API would validate it. An invalid one is *refused*: it is left out, with the reason.
+ * - A *remark* tells the user what will differ after the migration.
+ */
 import { errorText } from '../../domain/common/errors.ts';
 import type { DependencyKind } from '../../domain/model/dependency.ts';
 import { vniOption } from '../../domain/model/network.ts';
@@ -92,8 +99,10 @@ export function translate(found: FoundSwarm): Translation {
   const userNetworks = found.networks.filter(
     ({ Name, Ingress }) => Ingress !== true && !predefined.includes(Name),
   );
-  const custom = found.networks.filter((one) => one.Ingress && !isDefaultIngress(one, found));
-  const [Ingress] = convertAll('network', custom, networkFrom);
+  const customIngress = found.networks.filter(
+    (one) => one.Ingress && !isDefaultIngress(one, found),
+  );
+  const [Ingress] = convertAll('network', customIngress, networkFrom);
   const moved: SwarmExport = {
     Format: 1,
     ...(Ingress && { Ingress }),
@@ -103,13 +112,8 @@ export function translate(found: FoundSwarm): Translation {
     Secrets: convertAll('secret', found.secrets, (file) => fileFrom('secret', file)),
     Configs: convertAll('config', found.configs, (file) => fileFrom('config', file)),
     Volumes: convertAll('volume', found.volumes, (volume) => volumeFrom(volume, found)),
-    // Services with data are created first, because no other task serves their clients in the meantime.
-    Services: convertAll(
-      'service',
-      found.services
-        .filter((service) => !isDone(service, remarks))
-        .toSorted((a, b) => Number(hasData(b.Spec)) - Number(hasData(a.Spec))),
-      (service) => serviceFrom(service, found, remarks),
+    Services: convertAll('service', servicesToMove(found.services, remarks), (service) =>
+      serviceFrom(service, found, remarks),
     ),
   };
   remarks.push(...clusterRemarks(found.cluster, moved.Cluster.Spec), ...remarksOn(found));
@@ -129,25 +133,38 @@ export function withHolds(moved: SwarmExport, holds: readonly ServiceHold[]): Sw
   return { ...moved, Services, Holds };
 }
 
-/** Reports whether the service is a finished job, and adds a remark for any job. Finished jobs are left out, or they would run again. */
-function isDone(
-  { Spec: { Name, Mode }, ServiceStatus, JobStatus }: ApiService,
-  remarks: string[],
-): boolean {
-  if (Mode.ReplicatedJob === undefined && Mode.GlobalJob === undefined) return false;
-  if (JobStatus?.Result !== undefined) {
-    remarks.push(`job ${Name} has ended and is left out, as it would run again`);
-    return true;
+/** Returns the services to export in the order of their creation, and adds a remark for each job. Finished jobs are left out. */
+function servicesToMove(services: readonly ApiService[], remarks: string[]): readonly ApiService[] {
+  const unfinished: ApiService[] = [];
+  for (const service of services) {
+    const job = jobOutcome(service);
+    if (job !== undefined) remarks.push(job.remark);
+    if (!job?.isFinished) unfinished.push(service);
   }
+  // Services with data are created first, because no other task serves their clients in the meantime.
+  return unfinished.toSorted((a, b) => Number(hasData(b.Spec)) - Number(hasData(a.Spec)));
+}
+
+/** Returns whether a job is finished, with a remark for the user. Returns undefined if the service is not a job. */
+function jobOutcome({
+  Spec: { Name, Mode },
+  ServiceStatus,
+  JobStatus,
+}: ApiService): { readonly isFinished: boolean; readonly remark: string } | undefined {
+  if (Mode.ReplicatedJob === undefined && Mode.GlobalJob === undefined) return undefined;
+  if (JobStatus?.Result !== undefined)
+    return {
+      isFinished: true,
+      remark: `job ${Name} has ended and is left out, as it would run again`,
+    };
   const { RunningTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
-  const isComplete =
-    RunningTasks === 0 && CompletedTasks >= Math.max(1, Mode.ReplicatedJob?.TotalCompletions ?? 1);
-  remarks.push(
-    isComplete
-      ? `job ${Name} is complete and left out, as it would run again`
-      : `job ${Name} is not complete and starts again`,
-  );
-  return isComplete;
+  const requiredCompletions = Math.max(1, Mode.ReplicatedJob?.TotalCompletions ?? 1);
+  if (RunningTasks === 0 && CompletedTasks >= requiredCompletions)
+    return {
+      isFinished: true,
+      remark: `job ${Name} is complete and left out, as it would run again`,
+    };
+  return { isFinished: false, remark: `job ${Name} is not complete and starts again` };
 }
 
 function clusterFrom({ cluster }: FoundSwarm): SwarmExport['Cluster'] {
@@ -168,6 +185,7 @@ function clusterFrom({ cluster }: FoundSwarm): SwarmExport['Cluster'] {
   };
 }
 
+/** Returns the nodes that are not down. Their hostnames must be unique, because they identify the nodes in the new swarm. */
 function nodesFrom(
   all: readonly ApiNode[],
   refused: string[],
@@ -177,7 +195,8 @@ function nodesFrom(
   const names = nodes.map(hostnameOf);
   for (const name of new Set(all.map(hostnameOf)))
     if (!names.includes(name)) remarks.push(`node ${name} is down and left out, with its labels`);
-  for (const name of new Set(names.filter((one, i) => names.indexOf(one) !== i)))
+  const duplicateNames = new Set(names.filter((one, i) => names.indexOf(one) !== i));
+  for (const name of duplicateNames)
     refused.push(
       `node ${name}: several nodes have this hostname, and constraints use it in the new swarm: ` +
         'give them different ones',
@@ -233,49 +252,15 @@ function fileFrom(kind: DependencyKind, { Spec }: ApiFile): MovedFile {
 /** Returns a service's spec with names instead of IDs. Throws with the reason if natswarm would reject it. */
 function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]): Spec {
   const { Networks: legacyNetworks, ...spec } = service.Spec;
-  const { TaskTemplate } = spec;
-  const { ContainerSpec, Placement, Networks = legacyNetworks } = TaskTemplate;
   requireOnePlace(service, found.volumes);
   requireKnownHome(service, found);
-  const names = new Map(found.networks.map(({ Id, Name }) => [Id, Name]));
   // The volume policy `pinned` keeps a service on the node with its data. Only a service with one replica gets that policy. Several
   // replicas find their data as their nodes join, and `pinned` would not wait for those nodes.
   const isPinned = !found.isNatswarm && spec.Mode.Replicated?.Replicas === 1 && hasData(spec);
-  const networkNames = new Set(names.values());
   const moved = {
     ...spec,
     ...(isPinned && { Labels: { [volumeLabels.policy]: 'pinned', ...spec.Labels } }),
-    TaskTemplate: {
-      ...TaskTemplate,
-      ...(ContainerSpec && {
-        ContainerSpec: {
-          ...ContainerSpec,
-          Secrets: ContainerSpec.Secrets?.map((one) => ({
-            ...one,
-            SecretID: '',
-            SecretName: nameIn(found.secrets, 'secret', one.SecretID, one.SecretName),
-          })),
-          Configs: ContainerSpec.Configs?.map((one) => ({
-            ...one,
-            ConfigID: '',
-            ConfigName: nameIn(found.configs, 'config', one.ConfigID, one.ConfigName),
-          })),
-        },
-      }),
-      ...(Placement?.Constraints && {
-        Placement: {
-          ...Placement,
-          Constraints: constraintsFrom(Placement.Constraints, found.nodes),
-        },
-      }),
-      ...(Networks && {
-        Networks: Networks.map(({ Target = '', ...one }) => {
-          const name = names.get(Target) ?? (networkNames.has(Target) ? Target : undefined);
-          if (name === undefined) throw new Error(`its network ${Target} does not exist`);
-          return { ...one, Target: name };
-        }),
-      }),
-    },
+    TaskTemplate: templateWithNames(spec.TaskTemplate, legacyNetworks, found),
     ...(spec.EndpointSpec && {
       EndpointSpec: { ...spec.EndpointSpec, Ports: portsFrom(service) },
     }),
@@ -289,6 +274,58 @@ function serviceFrom(service: ApiService, found: FoundSwarm, remarks: string[]):
   return moved;
 }
 
+type TaskTemplate = Spec['TaskTemplate'];
+type ContainerSpec = NonNullable<TaskTemplate['ContainerSpec']>;
+type Attachments = NonNullable<TaskTemplate['Networks']>;
+
+/**
+ * Returns a task template that refers to secrets, configs, nodes and networks by name.
+ * @param legacyNetworks The networks at the top level of the spec, where older API versions have them.
+ */
+function templateWithNames(
+  template: TaskTemplate,
+  legacyNetworks: Spec['Networks'],
+  found: FoundSwarm,
+): TaskTemplate {
+  const { ContainerSpec, Placement, Networks = legacyNetworks } = template;
+  const renamed = { ...template };
+  if (ContainerSpec) renamed.ContainerSpec = containerWithNames(ContainerSpec, found);
+  if (Placement?.Constraints) {
+    const Constraints = constraintsFrom(Placement.Constraints, found.nodes);
+    renamed.Placement = { ...Placement, Constraints };
+  }
+  if (Networks) renamed.Networks = attachmentsWithNames(Networks, found.networks);
+  return renamed;
+}
+
+function containerWithNames(container: ContainerSpec, found: FoundSwarm): ContainerSpec {
+  const Secrets = container.Secrets?.map((one) => ({
+    ...one,
+    SecretID: '',
+    SecretName: nameIn(found.secrets, 'secret', one.SecretID, one.SecretName),
+  }));
+  const Configs = container.Configs?.map((one) => ({
+    ...one,
+    ConfigID: '',
+    ConfigName: nameIn(found.configs, 'config', one.ConfigID, one.ConfigName),
+  }));
+  return { ...container, Secrets, Configs };
+}
+
+/** Replaces each attachment's target, which is a network's ID or name, with the name. Throws if there is no such network. */
+function attachmentsWithNames(
+  attachments: Attachments,
+  networks: readonly ApiNetwork[],
+): Attachments {
+  const namesById = new Map(networks.map(({ Id, Name }) => [Id, Name]));
+  const names = new Set(namesById.values());
+  return attachments.map(({ Target = '', ...options }) => {
+    const name = namesById.get(Target) ?? (names.has(Target) ? Target : undefined);
+    if (name === undefined) throw new Error(`its network ${Target} does not exist`);
+    return { ...options, Target: name };
+  });
+}
+
 /** Returns the current name of a secret or config. It looks up the ID first, because a service's reference may have an outdated name. */
 function nameIn(files: readonly ApiFile[], kind: string, id = '', name = ''): string {
   const file = files.find(({ ID }) => ID === id) ?? files.find(({ Spec }) => Spec.Name === name);
@@ -299,10 +336,9 @@ function nameIn(files: readonly ApiFile[], kind: string, id = '', name = ''): st
 /** Rewrites `node.id` constraints as `node.hostname`, because a node gets a new ID but keeps its hostname. */
 function constraintsFrom(given: readonly string[], nodes: readonly ApiNode[]): readonly string[] {
   return given.map((text) => {
-    const [{ key, operator, value } = { key: '', operator: '', value: '' }] = parseConstraints([
-      text,
-    ]);
-    if (key.toLowerCase() !== 'node.id') return text;
+    const [constraint] = parseConstraints([text]);
+    if (constraint?.key.toLowerCase() !== 'node.id') return text;
+    const { operator, value } = constraint;
     const node = nodes.find(({ ID }) => ID === value);
     return node === undefined ? text : `node.hostname${operator}${hostnameOf(node)}`;
   });

@@ -1,3 +1,9 @@
+/**
+ * Adds servers to a swarm over SSH, or creates a swarm on the first one (the *founder*) with `--init`.
+ *
+ * 1. Connect to all servers, and look for *obstacles*: reasons to refuse, each with its remedy. Nothing is changed if there is one.
+ * 2. For each server in turn: install natswarm, create or join the swarm, record the server's SSH destination, and check its health.
+ */
 import { progress } from '../../client/progress.ts';
 import { version } from '../../daemon/version.ts';
 import { errorText } from '../../domain/common/errors.ts';
@@ -39,6 +45,9 @@ export interface AddOptions extends JoinOptions, SocketOptions {
 
 const unchanged = 'No server was changed.';
 
+/** Reports whether an `--advertise-addr` is an IPv4 or IPv6 address, as opposed to an interface name. */
+const isIpAddress = (advertiseAddr: string): boolean => /^\d+\.|:.*:/.test(advertiseAddr);
+
 /** Runs `natswarm node add`. It checks all servers before it changes any, and skips the steps that an earlier run has completed. */
 export async function addNodes(
   destinations: readonly string[],
@@ -46,8 +55,7 @@ export async function addNodes(
 ): Promise<string> {
   const { init = false, advertiseAddr = '' } = options;
   const addresses = [...new Set(destinations)].map(serverAddress);
-  // The pattern matches an IPv4 or IPv6 address, as opposed to an interface name.
-  if (addresses.length > 1 && /^\d+\.|:.*:/.test(advertiseAddr))
+  if (addresses.length > 1 && isIpAddress(advertiseAddr))
     throw new Error(
       'servers cannot share an --advertise-addr; specify an interface name, or add them one at a time',
     );
@@ -66,36 +74,51 @@ export async function addNodes(
       hostnameObstacle(server, servers, members) ??
       addressObstacle(server.facts, members, advertiseAddr);
     if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
-    for (const { ID } of namesakes(server.facts, members))
-      server.report(
-        `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${shellWord(ID)}"`,
-      );
+    warnOfNamesakes(server, members);
   }
 
   for (const server of servers)
     try {
       await provision(server, { manager, members }, options);
-      if (await server.isOutside())
-        await (server === founder
-          ? create(server, advertiseAddr)
-          : enter(server, manager, options));
+      if (await server.isOutside()) {
+        if (server === founder) await createSwarm(server, advertiseAddr);
+        else await joinSwarm(server, manager, options);
+      }
       const node = await register(server, manager);
       await recordAdded(server, node, manager);
-      server.report(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
-      if (!runsVersion(node, version))
-        server.report(
-          downgradeObstacle(node, version) ??
-            `it runs another version; "natswarm node upgrade" installs ${version}`,
-        );
-      if (server === founder) await server.grantAccess().then(useContext);
-      if (server === founder) await applyEncryption(server, options);
+      reportNode(server, node);
+      if (server === founder) {
+        await server.grantAccess().then(useContext);
+        await applyEncryption(server, options);
+      }
       // A node joins an encrypted swarm paused. This checks its WireGuard tunnel, and then lets it receive tasks.
       await admit(server, node, manager);
       await checkHealth(server, manager);
     } catch (error) {
       throw server.failure(error, 'Fix the cause and run the command again to continue.');
     }
-  const nodes = await membersAt(manager);
+  return summarize(await membersAt(manager));
+}
+
+function warnOfNamesakes(server: Server, members: readonly Member[]): void {
+  for (const { ID } of namesakes(server.facts, members))
+    server.report(
+      `warning: node ${ID}, which is down, has the same hostname. If this server replaces it, run "docker node rm ${shellWord(ID)}"`,
+    );
+}
+
+/** Prints the node's role and address, and a note if it runs another version than this client. */
+function reportNode(server: Server, node: Member): void {
+  server.report(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
+  if (!runsVersion(node, version))
+    server.report(
+      downgradeObstacle(node, version) ??
+        `it runs another version; "natswarm node upgrade" installs ${version}`,
+    );
+}
+
+/** Prints the warnings about the swarm's managers, and returns the command's final message. */
+function summarize(nodes: readonly Member[]): string {
   const managers = nodes.filter(({ Spec }) => Spec.Role === 'manager').length;
   warnOfUnrecordedManagers(nodes);
   if (managers === 2) progress('Warning: two managers tolerate no failure. Add a third one.');
@@ -109,8 +132,13 @@ interface Target {
 }
 
 /** Joins the server to the swarm. In an encrypted swarm the node joins paused, until `admit` has checked its tunnel. */
-async function enter(server: Server, manager: SendRequest, options: JoinOptions): Promise<void> {
-  await ((await isSwarmEncrypted(manager)) ? joinUnchecked : join)(server, manager, options);
+async function joinSwarm(
+  server: Server,
+  manager: SendRequest,
+  options: JoinOptions,
+): Promise<void> {
+  if (await isSwarmEncrypted(manager)) await joinUnchecked(server, manager, options);
+  else await join(server, manager, options);
 }
 
 /** Returns why `--encrypt` or `--no-encrypt` cannot apply to an existing swarm, with the remedy, or undefined if it can. */
@@ -226,7 +254,7 @@ async function managerObstacle(
 }
 
 /** Creates a swarm on the server. If the server has several addresses, the one that SSH connected to is advertised. */
-async function create(server: Server, AdvertiseAddr: string): Promise<void> {
+async function createSwarm(server: Server, AdvertiseAddr: string): Promise<void> {
   server.report(`creating the swarm${AdvertiseAddr && ` on ${AdvertiseAddr}`}`);
   try {
     await server.sendRequest('POST', '/swarm/init', { ListenAddr, AdvertiseAddr });
@@ -237,6 +265,6 @@ async function create(server: Server, AdvertiseAddr: string): Promise<void> {
     // A missing, loopback or link-local address is of no use to other nodes.
     if (/^(?:$|127\.|::1$|fe80:)/.test(sshAddress))
       throw new Error(`${errorText(error)}; select one with --advertise-addr`, { cause: error });
-    await create(server, sshAddress);
+    await createSwarm(server, sshAddress);
   }
 }

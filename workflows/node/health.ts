@@ -1,3 +1,7 @@
+/**
+ * Checks a server with `natswarm doctor`. The doctor also probes the connections to other nodes. A failed probe is not this server's fault
+ * if the other node is down, so such findings are left out.
+ */
 import { waitFor } from '../../client/wait.ts';
 import { splitHostPort } from '../../daemon/node/addresses.ts';
 import type { Finding } from '../../domain/model/finding.ts';
@@ -10,7 +14,7 @@ import type { Server } from './server.ts';
 const detectionS = 15;
 
 /** Returns the address that a connection check probed, or undefined for other findings. */
-const peerOf = ({ of }: Finding): string | undefined =>
+const probedAddress = ({ of }: Finding): string | undefined =>
   /^(?:path MTU to )?\[?([\da-f.:]+?)\]?(?::\d+(?:\/tcp|\/udp))?$/.exec(of)?.[1];
 
 const addressesOf = ({ Status, ManagerStatus }: Member): readonly (string | undefined)[] => [
@@ -23,18 +27,20 @@ export function relevantFindings(
   findings: readonly Finding[],
   members: readonly Member[],
 ): readonly Finding[] {
-  // a node's data path address is not in the API, so any address but a healthy node's may be that of a failed one
-  const healthy = new Set(members.filter(isHealthy).flatMap(addressesOf));
-  const mayBeFailedNode = (peer: string | undefined): boolean =>
-    peer !== undefined && !healthy.has(peer) && !members.every(isHealthy);
-  return findings.filter(
-    (finding) => ['warning', 'bad'].includes(finding.verdict) && !mayBeFailedNode(peerOf(finding)),
-  );
+  const healthyAddresses = new Set(members.filter(isHealthy).flatMap(addressesOf));
+  const hasFailedNode = !members.every(isHealthy);
+  // A node's data path address is not in the API, so any address but a healthy node's may be that of a failed one.
+  const mayProbeFailedNode = (finding: Finding): boolean => {
+    const address = probedAddress(finding);
+    return hasFailedNode && address !== undefined && !healthyAddresses.has(address);
+  };
+  const complaints = findings.filter(({ verdict }) => ['warning', 'bad'].includes(verdict));
+  return complaints.filter((finding) => !mayProbeFailedNode(finding));
 }
 
 const isBad = ({ verdict }: Finding): boolean => verdict === 'bad';
 
-export const isConnection = (finding: Finding): boolean => peerOf(finding) !== undefined;
+export const isConnection = (finding: Finding): boolean => probedAddress(finding) !== undefined;
 
 /**
  * Runs `natswarm doctor` on a server, and prints its warnings and problems. Rejects if there is a problem.
@@ -51,7 +57,7 @@ export async function checkHealth(
   // A probe may have failed because its target has just gone down. The swarm gets time to notice that, which excuses the failure.
   const checkExplained = async (): Promise<readonly Member[] | undefined> => {
     const members = await list();
-    const failedProbes = relevantFindings(findings, members).filter(isBad).filter(peerOf);
+    const failedProbes = relevantFindings(findings, members).filter(isBad).filter(isConnection);
     return failedProbes.length === 0 ? members : undefined;
   };
   const members = await waitFor(

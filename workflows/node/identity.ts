@@ -45,12 +45,10 @@ export function addressObstacle(
   given: string,
 ): string | undefined {
   if (given === '') return undefined;
-  const { host, port } = (isIP(given) === 0 && splitHostPort(given)) || { host: given, port: '' };
-  const interfaceAddresses = addresses
-    .split(' ')
-    .filter((pair) => pair.startsWith(`${host}=`))
-    .map((pair) => pair.slice(host.length + 1));
-  const wanted = isIP(addressText(host)) === 0 ? interfaceAddresses : [addressText(host)];
+  const endpoint = isIP(given) === 0 ? splitHostPort(given) : undefined;
+  const { host, port } = endpoint ?? { host: given, port: '' };
+  const isInterfaceName = isIP(addressText(host)) === 0;
+  const wanted = isInterfaceName ? addressesOfInterface(host, addresses) : [addressText(host)];
   if (wanted.length === 0 && addresses !== '')
     return `--advertise-addr ${given} is neither an IP address nor an interface with an address on this server`;
   // A server that is already a node keeps its address, so the flag must name that one.
@@ -61,4 +59,13 @@ export function addressObstacle(
   const isSamePort = port === '' || manager === undefined || port === manager.port;
   if (wanted.includes(addressText(current)) && isSamePort) return undefined;
   return `it already advertises ${member.ManagerStatus?.Addr || current}, and --advertise-addr ${given} cannot change that. Omit the option, or have the node leave the swarm first`;
+}
+
+/** Returns an interface's addresses, given a server's `INTERFACE=ADDRESS` pairs. */
+function addressesOfInterface(name: string, pairs: string): readonly string[] {
+  const prefix = `${name}=`;
+  return pairs
+    .split(' ')
+    .filter((pair) => pair.startsWith(prefix))
+    .map((pair) => pair.slice(prefix.length));
 }

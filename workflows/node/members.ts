@@ -1,3 +1,4 @@
+/** Queries and checks over the swarm's list of nodes, for the `natswarm node` commands: health, versions, SSH addresses and order. */
 import { errorText } from '../../domain/common/errors.ts';
 import { levelText, newestLevel } from '../../domain/store/format/levels.ts';
 import type { ApiNode } from '../../domain/model/docker-api.ts';
@@ -81,8 +82,9 @@ export function addressOf(node: Member): SshAddress {
 
 function nodeNamed(nodes: readonly Member[], name: string): Member {
   const byId = nodes.find(({ ID }) => ID === name);
-  const [node, other] = byId ? [byId] : nodes.filter((one) => nameOfMember(one) === name);
-  if (node !== undefined && other === undefined) return node;
+  if (byId) return byId;
+  const [node, namesake] = nodes.filter((one) => nameOfMember(one) === name);
+  if (node !== undefined && namesake === undefined) return node;
   throw new Error(
     `node ${name} ${node ? 'is ambiguous' : 'not found'}; use an ID from "docker node ls"`,
   );
@@ -156,11 +158,12 @@ export function planUpgrade(
 /** Returns an error message if restarting a node would lose the quorum. With one or two managers that is unavoidable, and allowed. */
 export function quorumObstacle(nodes: readonly Member[], id: string): string | undefined {
   const managers = nodes.filter(({ ManagerStatus }) => ManagerStatus !== undefined);
-  const others = managers.filter(({ ID }) => ID !== id);
-  const lost = others.filter((node) => !isReachable(node));
-  const keepsMajority = others.length - lost.length > managers.length / 2;
-  // A restart is allowed if the node is no manager, if all other managers are reachable, or if the reachable ones are a majority.
-  if (others.length === managers.length || lost.length === 0 || keepsMajority) return undefined;
+  const otherManagers = managers.filter(({ ID }) => ID !== id);
+  const isWorker = otherManagers.length === managers.length;
+  if (isWorker) return undefined;
+  const lost = otherManagers.filter((node) => !isReachable(node));
+  const keepsMajority = otherManagers.length - lost.length > managers.length / 2;
+  if (lost.length === 0 || keepsMajority) return undefined;
   const refusal = `stopping this manager would lose the quorum. First recover or remove the unreachable managers: ${lost.map(nameOfMember).join(', ')}`;
   return [refusal, ...lost.flatMap((node) => localRemedy(node) ?? [])].join('\n');
 }

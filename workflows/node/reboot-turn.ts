@@ -21,7 +21,9 @@ export class RebootTurn {
   readonly #baseline: Health;
 
   private constructor(swarm: Maintenance<SwarmAccess>, node: Member, baseline: Health) {
-    [this.#swarm, this.#node, this.#baseline] = [swarm, node, baseline];
+    this.#swarm = swarm;
+    this.#node = node;
+    this.#baseline = baseline;
   }
 
   /** Creates a node's turn with its baseline: the services' health before the reboot, which must be reached again afterwards. */
@@ -35,26 +37,27 @@ export class RebootTurn {
   }
 
   /** The availability that the node had before the reboot began. */
-  get #availability(): Member['Spec']['Availability'] {
+  get #originalAvailability(): Member['Spec']['Availability'] {
     return (labelOf(this.#node, 'availability') ??
       this.#node.Spec.Availability) as Member['Spec']['Availability'];
   }
 
   /** Pauses the node, waits for its jobs, moves the tasks that can move, and drains the rest. */
   async vacate(jobWait: JobWait): Promise<void> {
-    const [swarm, node] = [this.#swarm, this.#node];
+    const swarm = this.#swarm;
+    const node = this.#node;
     const availabilityDuringReboot = node.Spec.Availability === 'drain' ? 'drain' : 'pause';
     const labels = {
-      [rebootLabels.availability]: this.#availability,
+      [rebootLabels.availability]: this.#originalAvailability,
       [rebootLabels.services]: awaitedText(this.#baseline),
     };
     await pauseForJobs(swarm.access, node, jobWait, {
       begin: () => swarm.update(node, { Availability: availabilityDuringReboot }, labels),
-      undo: () => this.#restore(Object.keys(labels)),
+      undo: () => this.#restoreSpec(Object.keys(labels)),
     });
     await swarm.evacuate(node, this.#baseline).catch(async (error: unknown) => {
       // A service that failed elsewhere may need this node, so it is reactivated. It stays marked for the reboot.
-      const secondFailureText = await this.#giveBack(Object.keys(labels)).then(
+      const secondFailureText = await this.#reactivate(Object.keys(labels)).then(
         () => '',
         (second: unknown) => `; then ${errorText(second)}`,
       );
@@ -67,14 +70,15 @@ export class RebootTurn {
 
   /** Lets the tasks return after the reboot, waits for the services, and removes all reboot labels. */
   refill(): Promise<void> {
-    return this.#giveBack(Object.values(rebootLabels));
+    return this.#reactivate(Object.values(rebootLabels));
   }
 
   /** Restores the node's earlier availability, and removes `labels` once the services run again. */
-  async #giveBack(labels: readonly string[]): Promise<void> {
-    const [swarm, node, Availability] = [this.#swarm, this.#node, this.#availability];
-    // its tasks can only return to an active node
-    if (Availability !== 'drain') {
+  async #reactivate(labels: readonly string[]): Promise<void> {
+    const swarm = this.#swarm;
+    const node = this.#node;
+    // Tasks can only return to an active node. A node that was drained before the reboot had none.
+    if (this.#originalAvailability !== 'drain') {
       await swarm.update(node, { Availability: 'active' });
       await swarm.revive(this.#baseline);
       await swarm.untilHealthy(node, this.#baseline).catch((error: Error) => {
@@ -83,12 +87,12 @@ export class RebootTurn {
         );
       });
     }
-    await this.#restore(labels);
+    await this.#restoreSpec(labels);
   }
 
-  /** Restores the node's earlier availability and removes these labels. Unlike `#giveBack`, it does not wait for services. */
-  #restore(labels: readonly string[]): Promise<void> {
+  /** Restores the node's earlier availability and removes these labels. Unlike `#reactivate`, it does not wait for services. */
+  #restoreSpec(labels: readonly string[]): Promise<void> {
     const removed = Object.fromEntries(labels.map((label) => [label, undefined]));
-    return this.#swarm.update(this.#node, { Availability: this.#availability }, removed);
+    return this.#swarm.update(this.#node, { Availability: this.#originalAvailability }, removed);
   }
 }

@@ -1,3 +1,11 @@
+/**
+ * Reboots nodes one at a time. In its *turn*, a node is emptied, rebooted over SSH, and given its tasks back. The next turn begins when
+ * the services run as well as before.
+ *
+ * Two node labels record the progress, so that an interrupted run can be resumed:
+ * - `boot` *marks* every selected node at the start. Its value is the server's boot ID, which tells whether the reboot has happened.
+ * - `availability` is set when the node's turn begins.
+ */
 import { findHost } from '../../client/daemon-request.ts';
 import { progress, showStatus } from '../../client/progress.ts';
 import { requireServiceHealth } from '../../client/service-health.ts';
@@ -16,10 +24,11 @@ import {
   quorumObstacle,
   selectNodes,
   serverAddress,
+  type Step,
   stepsFor,
 } from './members.ts';
 import { labelOf, RebootTurn } from './reboot-turn.ts';
-import { beforeRestart, reachAll, unlock } from './reach.ts';
+import { beforeRestart, type Reached, reachAll, unlock } from './reach.ts';
 import { destinationsOf } from './record.ts';
 import { type JobWait, jobsText, runningJobsOn } from './running-jobs.ts';
 import { outputOf, Server } from './server.ts';
@@ -31,22 +40,20 @@ export interface RebootOptions extends MaintenanceOptions {
 
 const limitS = { boot: 900, daemon: 120 } as const;
 
-/**
- * Runs `natswarm node reboot`. Node labels record its progress, so that an interrupted run can be resumed. Every selected node gets the
- * label `boot`, with its boot ID before the reboot. The node whose turn has begun also has the label `availability`.
- */
+/** Runs `natswarm node reboot`. It checks all selected nodes before it changes any. */
 export async function rebootNodes(
   names: readonly string[],
   options: RebootOptions,
 ): Promise<string> {
-  if (names.length > 0 === (options.all === true))
-    throw new Error('either name the nodes to reboot, or add --all');
+  const hasNames = names.length > 0;
+  const isAll = options.all === true;
+  if (hasNames === isAll) throw new Error('either name the nodes to reboot, or add --all');
   const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
   const selected = selectNodes(nodes, names);
   const markedNodes = selected.filter((node) => labelOf(node, 'boot') !== undefined);
   const ownId = await swarm.ownNodeId();
-  const isContinued = options.all === true && markedNodes.length > 0;
+  const isContinued = isAll && markedNodes.length > 0;
   if (isContinued)
     progress(`Continuing the interrupted reboot of ${listed(markedNodes.map(nameOfMember))} only.`);
   const { tunnel, url } = swarm.access.host;
@@ -55,10 +62,7 @@ export async function rebootNodes(
     if (runsOnManager && node.ID === ownId)
       throw new Error('this command runs on that node; run it on a workstation or another manager');
   });
-  // An interrupted node goes first, because it may be needed for the quorum.
-  const ordered = steps.toSorted(
-    (a, b) => Number(!labelOf(a.node, 'availability')) - Number(!labelOf(b.node, 'availability')),
-  );
+  const ordered = interruptedFirst(steps);
   const obstacle = quorumObstacle(nodes, ordered[0]?.node.ID ?? '');
   if (obstacle !== undefined) throw new Error(`${obstacle}\nNo node was rebooted.`);
   if (!options.dryRun) await requireServiceHealth(swarm.call);
@@ -79,18 +83,13 @@ export async function rebootNodes(
   for (const [{ facts }, node] of checked)
     if (!markedNodes.includes(node))
       await swarm.update(node, {}, { [rebootLabels.boot]: facts.boot });
-  const unmark = async (error: unknown): Promise<never> => {
-    // Removes the `boot` labels and rethrows `error`. A failed removal is ignored, because `error` is the error to report.
-    for (const [, node] of checked)
-      await swarm.update(node, {}, { [rebootLabels.boot]: undefined }).catch(() => undefined);
-    throw error;
-  };
   const total = counted(checked.length, 'node');
   for (const [done, [server, node]] of checked.entries()) {
     const advice = `after finishing ${done} of ${total}. Services of ${nameOfMember(node)} may be stopped. Run the command again to continue.`;
     interruption.enter(`Interrupted ${advice}`);
     // If the first node's wait for jobs fails or is interrupted, nothing was stopped yet. So no reboot is left marked for resuming.
     const isFirst = done === 0 && markedNodes.length === 0;
+    const unmark = (error: unknown): Promise<never> => unmarkAndThrow(swarm, checked, error);
     const jobWait: JobWait = {
       limitMs: options.jobTimeout,
       cancellable: (step) =>
@@ -103,9 +102,27 @@ export async function rebootNodes(
   return `Rebooted ${total}. To spread the tasks again, run "natswarm rebalance".`;
 }
 
+/** Reports whether an earlier run was interrupted during this node's turn. */
+const isInterrupted = (node: Member): boolean => Boolean(labelOf(node, 'availability'));
+
+/** Moves an interrupted node to the front, because it may be needed for the quorum. */
+const interruptedFirst = (steps: readonly Step[]): readonly Step[] =>
+  steps.toSorted((a, b) => Number(isInterrupted(b.node)) - Number(isInterrupted(a.node)));
+
+/** Removes the nodes' `boot` labels and rethrows `error`. A failed removal is ignored, because `error` is the error to report. */
+async function unmarkAndThrow(
+  swarm: Maintenance,
+  reached: readonly Reached[],
+  error: unknown,
+): Promise<never> {
+  for (const [, node] of reached)
+    await swarm.update(node, {}, { [rebootLabels.boot]: undefined }).catch(() => undefined);
+  throw error;
+}
+
 /** Throws if some node's tasks could not be stopped now. A node whose reboot was interrupted is not checked, as it must be finished. */
 async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Promise<void> {
-  const untouchedNodes = nodes.filter((node) => !labelOf(node, 'availability'));
+  const untouchedNodes = nodes.filter((node) => !isInterrupted(node));
   for (const node of untouchedNodes) {
     // The managers refuse a node whose version is too old, so they cannot stop its tasks.
     if (node.Status.State === 'down' && runsOldVersion(node))
@@ -123,43 +140,46 @@ async function checkDependents(swarm: Maintenance, nodes: readonly Member[]): Pr
 
 /** Returns a node's line for `--dry-run`: the jobs to wait for, and the services that move or stop. */
 async function planFor(swarm: Maintenance, node: Member): Promise<string> {
-  if (labelOf(node, 'availability')) return `${nameOfMember(node)}: finish its interrupted reboot`;
+  if (isInterrupted(node)) return `${nameOfMember(node)}: finish its interrupted reboot`;
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const running = await runningJobsOn(swarm.access, node.ID);
   const jobs = jobsText(running);
-  const namesOf = (moves: boolean): string =>
-    dependents.Services.filter(({ Name }) => !running.some((job) => job.Name === Name))
-      .filter(({ Kind, HasData }) => (Kind === 'stateless' && !HasData) === moves)
-      .map(({ Name }) => Name)
-      .join(', ');
-  const [moving, stopping] = [namesOf(true), namesOf(false)];
-  const steps = [
-    jobs && `wait for ${jobs}`,
-    moving && `move ${moving}`,
-    stopping && `stop ${stopping}`,
-  ];
-  return `${nameOfMember(node)}: ${[...steps.filter(Boolean), 'reboot'].join('; ')}`;
+  const services = dependents.Services.filter(
+    ({ Name }) => !running.some((job) => job.Name === Name),
+  );
+  const movable = services.filter(({ Kind, HasData }) => Kind === 'stateless' && !HasData);
+  const unmovable = services.filter((service) => !movable.includes(service));
+  const moving = movable.map(({ Name }) => Name).join(', ');
+  const stopping = unmovable.map(({ Name }) => Name).join(', ');
+  const steps: string[] = [];
+  if (jobs) steps.push(`wait for ${jobs}`);
+  if (moving) steps.push(`move ${moving}`);
+  if (stopping) steps.push(`stop ${stopping}`);
+  steps.push('reboot');
+  return `${nameOfMember(node)}: ${steps.join('; ')}`;
 }
 
-/** Empties, reboots and refills one node, or resumes that. `isOwn` is true if the command itself uses this node's API. */
+/** Empties, reboots and refills one node, or resumes that. `servesThisCommand` is true if the command itself uses this node's API. */
 async function reboot(
   swarm: Maintenance,
   serverBeforeBoot: Server,
   node: Member,
   jobWait: JobWait,
-  isOwn: boolean,
+  servesThisCommand: boolean,
 ): Promise<void> {
   const turn = await RebootTurn.of(swarm, node);
   let server = serverBeforeBoot;
   // An unchanged boot ID means that the reboot is still to be done. Otherwise an interrupted run has already rebooted the server.
-  if ((labelOf(node, 'boot') ?? serverBeforeBoot.facts.boot) === serverBeforeBoot.facts.boot) {
+  const currentBootId = serverBeforeBoot.facts.boot;
+  const markedBootId = labelOf(node, 'boot') ?? currentBootId;
+  if (markedBootId === currentBootId) {
     const key = await beforeRestart(serverBeforeBoot, node, swarm.sendRequest);
     await turn.vacate(jobWait);
     const obstacle = quorumObstacle(await swarm.nodes(), node.ID);
     if (obstacle !== undefined) throw new Error(obstacle);
     server = await restart(serverBeforeBoot);
     await untilStarted(server, key);
-    if (isOwn) swarm.access.host = server.host;
+    if (servesThisCommand) swarm.access.host = server.host;
   } else {
     // The unlock key is sent only to a destination that this workstation has recorded for the node, because a label may lead anywhere.
     const isRecorded = destinationsOf(node).includes(server.name);
@@ -200,6 +220,7 @@ async function restart(serverBeforeBoot: Server): Promise<Server> {
   });
 }
 
+/** Waits for the server's daemon after a boot, and unlocks it with `key` if autolock has locked it. */
 async function untilStarted(server: Server, key: object | undefined): Promise<void> {
   const check = () => server.swarm().catch(() => undefined);
   await waitFor(`natswarm on ${server.name} to start`, check, limitS.daemon).catch(() => {

@@ -1,3 +1,12 @@
+/**
+ * Removes a node from the swarm for good, without losing data:
+ *
+ * 1. Refuse if the managers would lose their quorum, or if the node has data or services that cannot go elsewhere. These are among its
+ *    *dependents*. The user may *abandon* such data with `--abandon`.
+ * 2. Show the plan, and ask for confirmation.
+ * 3. Empty the node: wait for its jobs, and move its images, volumes and tasks to other nodes.
+ * 4. Demote it, make it leave the swarm, and remove it from the list of nodes.
+ */
 import { relative } from 'node:path';
 import { findHost } from '../../client/daemon-request.ts';
 import { Client } from '../../client/client.ts';
@@ -47,23 +56,20 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   const swarm = new Maintenance(new ManagerAccess(await findHost(options.host)), options);
   const nodes = await swarm.nodes();
   const [node] = selectNodes(nodes, [name]) as [Member];
-  const others = nodes.filter((one) => one !== node && isReachable(one));
-  const obstacle =
-    node.ManagerStatus && others.length === 0
-      ? 'it is the last manager: promote another node first'
-      : quorumObstacle(nodes, node.ID);
+  const otherManagers = nodes.filter((one) => one !== node && isReachable(one));
+  const isLastManager = node.ManagerStatus && otherManagers.length === 0;
+  const obstacle = isLastManager
+    ? 'it is the last manager: promote another node first'
+    : quorumObstacle(nodes, node.ID);
   if (obstacle) throw new Error(`${obstacle}\n${unchanged}`);
   const dependents = await swarm.call('node.dependents', { id: node.ID });
   const isDown = node.Status.State === 'down';
+  const isDrained = node.Spec.Availability === 'drain';
+  if (!isDown || isDrained) requireDispensable(dependents, options);
   // A node that is down can be retired only if it is a drained worker without volumes, as an interrupted run leaves it.
-  // Any other node that is down gets the advice of `downText`.
-  if (!isDown || node.Spec.Availability === 'drain') requireDispensable(dependents, options);
-  if (
-    isDown &&
-    node.Spec.Availability === 'drain' &&
-    node.ManagerStatus === undefined &&
-    dependents.Volumes.length === 0
-  ) {
+  const isEmptyWorker =
+    isDrained && node.ManagerStatus === undefined && dependents.Volumes.length === 0;
+  if (isDown && isEmptyWorker) {
     if (options.dryRun) return `${name} is empty and down, and would be removed.`;
     await abandonPaths(swarm, node, options);
     return remove(swarm, node);
@@ -72,7 +78,7 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   // A replicated database already lacks a member on another node, so this node's member must not stop.
   if (dependents.LacksMember) throw new Error(`${dependents.Obstacle}\n${unchanged}`);
   // A demoted node cannot remove itself, so if the command uses this node's API, it continues on another manager.
-  const successor = node.ID === (await swarm.ownNodeId()) ? others[0] : undefined;
+  const successor = node.ID === (await swarm.ownNodeId()) ? otherManagers[0] : undefined;
   const reach = async (one: Member): Promise<Server> => {
     const reachOptions = { manager: swarm.sendRequest, trust: options.trust ?? [], unchanged };
     return (await reachAll(stepsFor([one], 'retired'), reachOptions))[0]?.[0] as Server;
@@ -81,37 +87,38 @@ export async function retireNode(name: string, options: RetireOptions): Promise<
   const successorServer = successor && (await reach(successor));
   if (successorServer) swarm.access.host = successorServer.host;
   const images = await imagesOnlyOn(swarm, node);
-  const plan = planText(
-    node,
-    dependents,
-    images,
-    jobsText(await runningJobsOn(swarm.access, node.ID)),
-  );
-  if (node.ManagerStatus && others.length === 2)
+  const jobs = jobsText(await runningJobsOn(swarm.access, node.ID));
+  const plan = planText(node, dependents, images, jobs);
+  if (node.ManagerStatus && otherManagers.length === 2)
     progress('Warning: the two remaining managers tolerate no failure. Add a third one.');
   if (options.dryRun) return `${plan}\n\n${unchanged}`;
   await requireServiceHealth(swarm.call);
   progress(plan);
-  if (
-    !options.force &&
-    !(await isConfirmed('Its pinned services stop briefly.', 'retire this node'))
-  )
-    return unchanged;
+  const isAgreed =
+    options.force || (await isConfirmed('Its pinned services stop briefly.', 'retire this node'));
+  if (!isAgreed) return unchanged;
   await emptyNode(swarm, node, images, options)
     .then(() => leave(swarm, server, node))
     .catch((error: unknown) => {
       throw server.failure(error, 'The node may be paused. Run the command again to continue.');
     });
-  const advice = `This command's Docker context led to that node. For a new one, run "natswarm node add ${shellWord(successorServer?.name ?? 'USER@HOST')} --init".`;
   const isStillInSwarm = !canLeave(server);
-  const localStep = `Its disk is read-only, so it could not leave. If you keep the server, repair the disk, and run "${server.docker} swarm leave --force".`;
-  return [
-    await remove(swarm, node, isStillInSwarm),
-    isStillInSwarm && localStep,
-    successorServer && advice,
-  ]
-    .filter(Boolean)
-    .join('\n');
+  const message = await remove(swarm, node, isStillInSwarm);
+  return [message, ...remainingSteps(server, successorServer)].join('\n');
+}
+
+/** Returns what is left for the user to do. `successorServer` is the manager that took over this command, if the retired node served it. */
+function remainingSteps(server: Server, successorServer: Server | undefined): readonly string[] {
+  const lines: string[] = [];
+  if (!canLeave(server))
+    lines.push(
+      `Its disk is read-only, so it could not leave. If you keep the server, repair the disk, and run "${server.docker} swarm leave --force".`,
+    );
+  if (successorServer)
+    lines.push(
+      `This command's Docker context led to that node. For a new one, run "natswarm node add ${shellWord(successorServer.name)} --init".`,
+    );
+  return lines;
 }
 
 /** Returns the error for a node that is down and cannot be retired, with advice on restoring its volumes and removing it by force. */
@@ -128,9 +135,8 @@ function downText(name: string, node: Member, { Warnings = [] }: Dependents): st
 
 /** Throws if the node has unmovable data that the user has not abandoned, or services that fit no other node. */
 function requireDispensable(dependents: Dependents, { abandon = [] }: RetireOptions): void {
-  const data = dependents.Unmovable.filter(
-    ({ Name }) => !abandon.some((one) => relative(one, Name) === ''),
-  );
+  const isAbandoned = (name: string): boolean => abandon.some((one) => relative(one, name) === '');
+  const data = dependents.Unmovable.filter(({ Name }) => !isAbandoned(Name));
   const confined = servicesText(dependents, 'confined');
   const lines = [
     ...section(
@@ -163,18 +169,14 @@ async function abandonPaths(
 
 /** Returns the names of the images that no other node has with the same ID. `More` counts the images that a node's list omits. */
 async function imagesOnlyOn(swarm: Maintenance, { ID }: Member): Promise<readonly string[]> {
-  const all = await swarm.call('image.list', {});
-  const own = all.find(({ NodeID }) => NodeID === ID);
-  if (own === undefined || own.Error || own.More > 0)
-    throw new Error(`cannot list all images of the node: ${own?.Error ?? 'prune some'}`);
-  const elsewhere = new Set(
-    all.flatMap((one) =>
-      one === own ? [] : one.Images.map(({ Name, ID: id }) => `${Name} ${id}`),
-    ),
-  );
-  return own.Images.filter(({ Name, ID: id }) => !elsewhere.has(`${Name} ${id}`)).map(
-    ({ Name }) => Name,
-  );
+  const lists = await swarm.call('image.list', {});
+  const nodeList = lists.find(({ NodeID }) => NodeID === ID);
+  if (nodeList === undefined || nodeList.Error || nodeList.More > 0)
+    throw new Error(`cannot list all images of the node: ${nodeList?.Error ?? 'prune some'}`);
+  const keyOf = (image: (typeof nodeList.Images)[number]): string => `${image.Name} ${image.ID}`;
+  const otherLists = lists.filter((list) => list !== nodeList);
+  const elsewhere = new Set(otherLists.flatMap(({ Images }) => Images.map(keyOf)));
+  return nodeList.Images.filter((image) => !elsewhere.has(keyOf(image))).map(({ Name }) => Name);
 }
 
 function planText(
@@ -231,9 +233,8 @@ async function emptyNode(
   await pause(swarm, node, options);
   for (const image of images) {
     showStatus(`copying image ${image}`);
-    const failed = (
-      await followPush(swarm.call, image, { nodes: [imageTarget] }, () => false)
-    ).find(({ State }) => State === 'failed');
+    const pushes = await followPush(swarm.call, image, { nodes: [imageTarget] }, () => false);
+    const failed = pushes.find(({ State }) => State === 'failed');
     if (failed) throw new Error(`image ${image} was not copied: ${pushLine(failed)}`);
   }
   await abandonPaths(swarm, node, options);

@@ -1,3 +1,8 @@
+/**
+ * The first phase of `natswarm recovery restore`, which changes no data. It checks the servers, reads the backups, and returns the *plan*:
+ * which server replaces which lost node, and which snapshot each volume gets. A restore stores its plan in the new swarm, so an interrupted
+ * one continues with the same plan.
+ */
 import { Client } from '../../client/client.ts';
 import { withProgress } from '../../client/progress.ts';
 import { waitFor } from '../../client/wait.ts';
@@ -33,7 +38,7 @@ const unchanged = 'No server was changed.';
 const leaderLimitS = 60;
 
 /** Returns the latest accepted backup time, ms. Times are shown in seconds, so `--before` includes the whole second that it names. */
-const limitOf = ({ before }: PlanOptions): number =>
+const latestBackupTime = ({ before }: PlanOptions): number =>
   before ? before.getTime() + 999 : Number.POSITIVE_INFINITY;
 
 /** Checks the servers and the backups. Computes the restore plan, or reads the plan of an interrupted run from the servers' swarm. */
@@ -42,51 +47,40 @@ export async function prepare(
   servers: readonly Server[],
   options: PlanOptions,
 ): Promise<Prepared> {
-  for (const server of servers) {
-    const obstacle =
-      (server.facts.nodeId === undefined ? installObstacle(server.facts, version) : undefined) ??
-      hostnameObstacle(server, servers, []) ??
-      addressObstacle(server.facts, [], options.advertiseAddr ?? '');
-    if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
-  }
+  for (const server of servers) requireUsable(server, servers, options);
   const withServerError = <T>(server: Server, work: Promise<T>): Promise<T> =>
     work.catch((error: unknown) => {
       throw server.failure(error, unchanged);
     });
-  const before = limitOf(options);
+  const before = latestBackupTime(options);
   const [first, ...others] = servers as [Server, ...Server[]];
   // If a server is already in a swarm, this run can only resume an earlier one. Its plan exists, so the volumes' backups are not listed.
-  const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
-  const read = async () => {
+  const isResumed = servers.some(isInSwarm);
+  const readBackups = async () => {
     const restic = await resticOn(first);
     first.report('reading the backups');
     const saved = await readState(file, restic, before);
-    return {
-      saved,
-      found: members.length > 0 ? undefined : await readVolumes(file, saved, restic, before),
-    };
+    const volumeSnapshots = isResumed ? undefined : await readVolumes(file, saved, restic, before);
+    return { saved, volumeSnapshots };
   };
-  const [{ saved, found: volumeSnapshots }] = await withProgress(
+  // Each server restores its own volumes, so each must be able to open the repository.
+  const checkAccess = (server: Server): Promise<unknown> =>
+    resticOn(server).then((restic) => openState(file, restic));
+  const [{ saved, volumeSnapshots }] = await withProgress(
     'reading the backups',
     Promise.all([
-      withServerError(first, read()),
-      // Each server restores its own volumes, so each must be able to open the repository.
-      ...others.map((server) =>
-        withServerError(
-          server,
-          resticOn(server).then((restic) => openState(file, restic)),
-        ),
-      ),
+      withServerError(first, readBackups()),
+      ...others.map((server) => withServerError(server, checkAccess(server))),
     ]),
   );
   if (volumeSnapshots === undefined)
-    return { plan: await begunPlan(file, servers, saved, options), saved, isResumed: true };
-  const fresh = servers.map(({ name, facts }) => ({
+    return { plan: await storedPlan(file, servers, saved, options), saved, isResumed: true };
+  const newServers = servers.map(({ name, facts }) => ({
     destination: name,
     hostname: facts.hostname ?? '',
     cpu: facts.cpu ?? '',
   }));
-  const map = mapNodes(saved.store, fresh, options.map ?? []);
+  const map = mapNodes(saved.store, newServers, options.map ?? []);
   const plan = {
     asOf: saved.backup.at,
     isDrill: options.drill === true,
@@ -96,20 +90,31 @@ export async function prepare(
   return { plan, saved, isResumed: false };
 }
 
+const isInSwarm = ({ facts }: Server): boolean => facts.nodeId !== undefined;
+
+/** Throws if natswarm cannot be installed on the server, if another server has its hostname, or if `--advertise-addr` does not fit it. */
+function requireUsable(server: Server, servers: readonly Server[], options: PlanOptions): void {
+  const obstacle =
+    (isInSwarm(server) ? undefined : installObstacle(server.facts, version)) ??
+    hostnameObstacle(server, servers, []) ??
+    addressObstacle(server.facts, [], options.advertiseAddr ?? '');
+  if (obstacle !== undefined) throw server.failure(obstacle, unchanged);
+}
+
 /**
  * Returns the plan that an interrupted restore stored in the servers' swarm. Rejects unless the plan belongs to the same command:
  * - the servers that are nodes can be unlocked, include a manager, and are all in one swarm;
  * - that swarm uses this file's repository, and has a restore plan;
  * - the plan agrees with `--drill`, uses no backup later than `--before`, and names the same servers.
  */
-async function begunPlan(
+async function storedPlan(
   file: RecoveryFile,
   servers: readonly Server[],
   saved: SavedState,
   options: PlanOptions,
 ): Promise<SwarmRestore> {
   const { drill = false } = options;
-  const members = servers.filter(({ facts }) => facts.nodeId !== undefined);
+  const members = servers.filter(isInSwarm);
   const refusal = (server: Server, why: string): Error => server.failure(why, unchanged);
   const foreignSwarmError = (server: Server): Error =>
     refusal(
@@ -147,17 +152,12 @@ async function begunPlan(
       manager,
       drill ? realSwarmText : `it belongs to a drill: add --drill, or ${leaveAdvice}`,
     );
-  const times = [Plan.asOf, ...Plan.volumes.map(({ snapshot }) => snapshot?.at ?? 0)];
-  if (Math.max(...times) > limitOf(options))
+  const backupTimes = [Plan.asOf, ...Plan.volumes.map(({ snapshot }) => snapshot?.at ?? 0)];
+  if (Math.max(...backupTimes) > latestBackupTime(options))
     throw refusal(manager, `its restore began with later backups. To begin again, ${leaveAdvice}`);
   const names = Plan.servers.map(({ destination }) => destination);
-  if (
-    names.toSorted().join() !==
-    servers
-      .map(({ name }) => name)
-      .sort()
-      .join()
-  )
+  const givenNames = servers.map(({ name }) => name);
+  if (names.toSorted().join() !== givenNames.toSorted().join())
     throw refusal(
       manager,
       `its restore began with the servers ${names.join(' ')}. Name the same ones, or ${leaveAdvice} to begin again`,

@@ -1,3 +1,7 @@
+/**
+ * Reads the restic repositories of a recovery file, and writes nothing to them. There is one for the swarm's state, one for the images,
+ * and one for each volume. The state is read first, because it names the volumes and may have newer passwords than the file.
+ */
 import { type Backup, unpackRecovery } from '../../actors/manager/replica/backup.ts';
 import { decodeCheckpoint } from '../../actors/manager/replica/checkpoint.ts';
 import { errorText } from '../../domain/common/errors.ts';
@@ -24,8 +28,6 @@ import { readSnapshot } from '../../storage/recovery/state-store.ts';
 import { isAbsentRepository, type RemoteRestic, Repository } from '../../storage/volumes/restic.ts';
 import { requireRestorable } from './state-backup.ts';
 
-/** Reads the repositories of a recovery file, and writes nothing to them. */
-
 /** A backup of the swarm's state: the raw `backup`, its objects loaded into a `store`, and the images that were saved with it. */
 export interface SavedState {
   readonly backup: Backup;
@@ -38,6 +40,7 @@ export interface SavedState {
 const scope = new AbortController().signal;
 /** The number of concurrent restic sessions. sshd allows ten sessions per connection. */
 const sessionsMax = 4;
+/** How many state backups are searched for backup passwords. */
 const statesReadMax = 32;
 
 /** Opens the repository of the swarm's state, and returns it with its complete snapshots. `restic` runs on one of the servers. */
@@ -87,24 +90,30 @@ export async function readState(
   requireRestorable(saved.store, newestLevel);
   // The backup password may have changed since the recovery file was written, and each volume's repository may have any of the
   // passwords. So the passwords are collected from the state backups, newest first, until a backup's secret is no newer than the file.
-  const secrets = [];
+  const backedUpSettings: DatedSettings[] = [];
   for (const { id } of snapshots.toReversed().slice(0, statesReadMax)) {
     const state = id === snapshot.id ? saved : await load(id).catch(() => undefined);
-    const found = state ? secretIn(state.store) : [];
-    secrets.push(found);
+    const found = state ? backupSettingsIn(state.store) : [];
+    backedUpSettings.push(...found);
     if (found.some(({ at }) => at <= file.createdAt)) break;
   }
-  const known = [
+  const allSettings = [
     { at: file.createdAt, text: file.settings },
-    ...secretIn(saved.store),
-    ...secrets.flat(),
+    ...backupSettingsIn(saved.store),
+    ...backedUpSettings,
   ];
-  const texts = known.sort((a, b) => a.at - b.at).map(({ text }) => text);
-  return { ...saved, settings: withPasswordsOf(file.settings, texts) };
+  const oldestFirst = allSettings.sort((a, b) => a.at - b.at).map(({ text }) => text);
+  return { ...saved, settings: withPasswordsOf(file.settings, oldestFirst) };
+}
+
+/** One version of restic's settings, which include a password, and the time of its creation. */
+interface DatedSettings {
+  readonly at: number;
+  readonly text: string;
 }
 
 /** Returns the text and creation time of the secret with the backup settings, or an empty list if this state has none. */
-function secretIn(store: Store): readonly { readonly at: number; readonly text: string }[] {
+function backupSettingsIn(store: Store): readonly DatedSettings[] {
   const name = recoveryOf(store)?.settings.secret.toLowerCase() ?? '';
   return [...store.where('secret', 'name', name)].map(({ meta, spec }) => ({
     at: meta.createdAt,
@@ -128,10 +137,9 @@ export async function readVolumes(
   const recoverySecretName = recoveryOf(store)?.settings.secret.toLowerCase();
   const list = async (volume: string): Promise<readonly FoundSnapshot[]> => {
     const secret = secretOfBackups(store, volume, '');
-    const stored = await open(
-      secret.toLowerCase() === recoverySecretName ? settings : repositorySecret(store, secret).text,
-      volume,
-    );
+    const isRecoverySecret = secret.toLowerCase() === recoverySecretName;
+    const volumeSettings = isRecoverySecret ? settings : repositorySecret(store, secret).text;
+    const stored = await open(volumeSettings, volume);
     return completeSnapshots(stored)
       .filter(({ at }) => at <= before)
       .map((one) => ({
@@ -143,21 +151,26 @@ export async function readVolumes(
   };
   const failedListing = (error: unknown): SnapshotListing =>
     isAbsentRepository(error) ? { snapshots: [] } : { error: errorText(error) };
-  // The images' repository is opened only to test the password.
-  const [images, ...found] = await Promise.all([
-    open(...imageRepository({ ...file, settings })).then(
-      (): SnapshotListing => ({ snapshots: [] }),
+  const volumeEntry = async (id: string): Promise<readonly [string, SnapshotListing]> => {
+    const listing = await list(id).then(
+      (snapshots): SnapshotListing => ({ snapshots }),
       failedListing,
-    ),
-    ...lostVolumes(store).map(
-      async ({ id }) =>
-        [
-          id,
-          await list(id).then((snapshots): SnapshotListing => ({ snapshots }), failedListing),
-        ] as const,
-    ),
+    );
+    return [id, listing];
+  };
+  // The images' repository is opened only to test the password.
+  const imageListing = open(...imageRepository({ ...file, settings })).then(
+    (): SnapshotListing => ({ snapshots: [] }),
+    failedListing,
+  );
+  const [images, ...volumes] = await Promise.all([
+    imageListing,
+    ...lostVolumes(store).map(({ id }) => volumeEntry(id)),
   ]);
-  if ('error' in images && found.every(([, one]) => 'error' in one || one.snapshots.length === 0))
+  const hasVolumeSnapshot = volumes.some(
+    ([, one]) => !('error' in one) && one.snapshots.length > 0,
+  );
+  if ('error' in images && !hasVolumeSnapshot)
     throw new Error(`cannot open the backups of images and volumes: ${images.error}`);
-  return new Map(found);
+  return new Map(volumes);
 }

@@ -47,21 +47,22 @@ function presentDataText(volume: RestoreVolume, present: PresentData): string {
   return `${destination} has data in volume ${name} (${summaryText(present.get(volume) ?? {})}).${replace} To keep it, run "natswarm volume adopt ${shellWord(name)} --node NODE" after the restore; its services wait until then`;
 }
 
+/** Warns of servers that lack disk space for their volumes, and of volumes that already have data. */
 function warningsOf(
   { volumes }: SwarmRestore,
   servers: readonly Server[],
   present: PresentData,
 ): readonly string[] {
   return servers.flatMap(({ name, facts }) => {
-    const own = volumes.filter(({ destination }) => destination === name);
-    const needed = own.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
+    const assigned = volumes.filter(({ destination }) => destination === name);
+    const needed = assigned.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
     const free = Number(facts.freeKiB) * 1_024;
-    return [
-      ...(needed > free
-        ? [`${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`]
-        : []),
-      ...own.filter((one) => present.has(one)).map((one) => presentDataText(one, present)),
-    ];
+    const warnings: string[] = [];
+    if (needed > free)
+      warnings.push(`${name} needs ${bytes(needed)} and has ${bytes(free)} free; see --map`);
+    for (const volume of assigned)
+      if (present.has(volume)) warnings.push(presentDataText(volume, present));
+    return warnings;
   });
 }
 
@@ -86,7 +87,7 @@ export function planText(
   return text([
     `The ${title}`,
     ...section('Servers:', columns(roles)),
-    ...section('Images:', [...new Set(saved.images.map(({ name }) => name))]),
+    ...section('Images:', imageNames(saved)),
     ...section('Volumes:', columns(volumes.filter(({ snapshot }) => snapshot).map(volumeRow))),
     ...section('Volumes that cannot be restored, whose services will wait:', missing),
     ...unbackedDataSection(saved),
@@ -112,9 +113,14 @@ export interface Result {
 }
 
 /** Returns the services that do not run because a drill (a rehearsal with `--drill`) refuses them. They do not count as problems. */
-function leftOut({ plan, services }: Result, { store }: SavedState): readonly ServiceState[] {
+function refusedByDrill(
+  { plan, services }: Result,
+  { store }: SavedState,
+): readonly ServiceState[] {
+  if (!plan.isDrill) return [];
   return services.filter(({ name, problem }) => {
-    const service = plan.isDrill && problem !== undefined && store.serviceByName(name);
+    if (problem === undefined) return false;
+    const service = store.serviceByName(name);
     return service && drillRefusal(store, service.spec.TaskTemplate) !== undefined;
   });
 }
@@ -157,57 +163,64 @@ function nextSteps(
       'The servers now hold the real data and keys. Erase them when you are done.',
     ];
   const managers = plan.servers.filter(({ isManager }) => isManager).length;
-  return [
-    ...(store.cluster()?.unlockKey
-      ? [
-          'Autolock is on. "docker swarm unlock-key" shows the key of the backup, which applies again.',
-        ]
-      : []),
-    ...(managers === 2
-      ? ['Two managers tolerate no failure. Add a third one with "natswarm node add --manager".']
-      : []),
-    ...(isEarlier
-      ? [
-          'Later backups exist, and a restore would choose them. Run "natswarm recovery backup" to make this data the latest.',
-        ]
-      : []),
+  const steps: string[] = [];
+  if (store.cluster()?.unlockKey)
+    steps.push(
+      'Autolock is on. "docker swarm unlock-key" shows the key of the backup, which applies again.',
+    );
+  if (managers === 2)
+    steps.push(
+      'Two managers tolerate no failure. Add a third one with "natswarm node add --manager".',
+    );
+  if (isEarlier)
+    steps.push(
+      'Later backups exist, and a restore would choose them. Run "natswarm recovery backup" to make this data the latest.',
+    );
+  steps.push(
     'Backups continue on their schedule, and the recovery file stays valid. Do not start the old servers again.',
-  ];
+  );
+  return steps;
 }
+
+/** Returns a table row for each lost node whose replacement has another address. */
+function addressChangeRows({ plan, addresses }: Result): readonly (readonly string[])[] {
+  return plan.servers.flatMap(({ destination, replaces }) => {
+    const newAddress = addresses.get(destination);
+    const changed = replaces.filter(({ addr }) => addr !== newAddress);
+    return changed.map(({ hostname, addr }) => [
+      `${addr} (${hostname})`,
+      `→ ${newAddress} (${destination})`,
+    ]);
+  });
+}
+
+const siteRow = ({ ID, Status, Error: error, Reason }: ApiDomain): readonly string[] => [
+  ID,
+  Status,
+  error ?? Reason ?? '',
+];
+
+const imageNames = ({ images }: SavedState): readonly string[] => [
+  ...new Set(images.map(({ name }) => name)),
+];
 
 /** Formats the final report. `isComplete` is false if a volume, image, service or tunnel has a problem. */
 export function resultText(
   result: Result,
   saved: SavedState,
 ): { readonly text: string; readonly isComplete: boolean } {
-  const { plan, addresses, volumes, services, domains } = result;
-  const omitted = leftOut(result, saved);
+  const { plan, volumes, services, domains } = result;
+  const omitted = refusedByDrill(result, saved);
   const problems = problemsOf(result, omitted);
   const isRestored = ({ name, snapshot }: RestoreVolume): boolean =>
     snapshot !== undefined && volumes.some((one) => one.ID === name && !isLost(one));
-  const moves = plan.servers.flatMap(({ destination, replaces }) =>
-    replaces
-      .filter(({ addr }) => addr !== addresses.get(destination))
-      .map(({ hostname, addr }) => [
-        `${addr} (${hostname})`,
-        `→ ${addresses.get(destination)} (${destination})`,
-      ]),
-  );
   const names = domains.length > 0 ? ` of ${domains.map(({ ID }) => ID).join(', ')}` : '';
   const running = services.filter(({ problem }) => problem === undefined).length;
   const lines = [
     `Restored the swarm as of ${timeText(plan.asOf)} on ${counted(plan.servers.length, 'server')}. ${running} of ${counted(services.length, 'service')} run.`,
-    ...section(
-      'Images:',
-      result.imageError ? [] : [...new Set(saved.images.map(({ name }) => name))],
-    ),
+    ...section('Images:', result.imageError ? [] : imageNames(saved)),
     ...section('Volumes:', columns(plan.volumes.filter(isRestored).map(volumeRow))),
-    ...section(
-      'Sites:',
-      columns(
-        domains.map(({ ID, Status, Error: error, Reason }) => [ID, Status, error ?? Reason ?? '']),
-      ),
-    ),
+    ...section('Sites:', columns(domains.map(siteRow))),
     ...section(
       'Left out of the drill:',
       omitted.map(({ name, problem }) => `${name}: ${problem}`),
@@ -215,7 +228,7 @@ export function resultText(
     ...unbackedDataSection(saved),
     ...section(
       `Change the DNS records${names} that point to the old servers (behind NAT, use the public addresses):`,
-      plan.isDrill ? [] : columns(moves),
+      plan.isDrill ? [] : columns(addressChangeRows(result)),
     ),
     ...section('Not restored, or not running (the same command continues):', problems),
     '',

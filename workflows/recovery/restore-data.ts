@@ -15,6 +15,14 @@ import { changeVolume, pollUntilResult } from '../volume/follow.ts';
 
 const reportEveryMs = 2_000;
 
+interface RunningTransfer {
+  readonly id: string;
+  readonly totalBytes: number;
+  /** The progress that was last shown to the user. */
+  shownBytes: number;
+}
+
+/** Reports whether a volume's data was on a lost node, and has not been restored yet. */
 export const isLost = ({ Copies }: LocalVolume): boolean => Copies.some(({ Lost }) => Lost);
 
 /**
@@ -34,6 +42,7 @@ export async function restoreData(
   return new Map(errors);
 }
 
+/** Starts the restores of these volumes, and waits until all have ended. Resolves with the errors by volume. */
 async function restoreAtOnce(
   client: Client,
   planned: readonly RestoreVolume[],
@@ -41,7 +50,7 @@ async function restoreAtOnce(
   overwrite: boolean | undefined,
 ): Promise<ReadonlyMap<string, string>> {
   const errors = new Map<string, string>();
-  const transfers = new Map<string, { readonly id: string; readonly total: number }>();
+  const transfers = new Map<string, RunningTransfer>();
   const present = new Map(
     (await client.call('volume.list', {})).map((volume) => [volume.ID, volume]),
   );
@@ -51,7 +60,7 @@ async function restoreAtOnce(
     const request = { id: name, node: nodes.get(destination), snapshot: snapshot.id, overwrite };
     try {
       const id = volume.Transfer?.ID ?? (await changeVolume(client, 'volume.restore', request));
-      transfers.set(name, { id, total: snapshot.bytes });
+      transfers.set(name, { id, totalBytes: snapshot.bytes, shownBytes: 0 });
       showStatus(
         `${volumeDisplayName(name)}: restoring ${bytes(snapshot.bytes)} on ${destination}`,
       );
@@ -59,31 +68,47 @@ async function restoreAtOnce(
       errors.set(name, errorText(error));
     }
   }
-  const reportedBytes = new Map<string, number>();
+  await followTransfers(client, transfers, errors);
+  return errors;
+}
+
+/** Shows the transfers' progress until all have ended. An ended one is removed from `transfers`, and a failure is added to `errors`. */
+function followTransfers(
+  client: Client,
+  transfers: Map<string, RunningTransfer>,
+  errors: Map<string, string>,
+): Promise<true> {
   let reportedAt = Date.now();
-  const follow = (volumes: readonly LocalVolume[]): true | undefined => {
-    const isDue = Date.now() - reportedAt >= reportEveryMs;
-    if (isDue) reportedAt = Date.now();
-    for (const [name, { id, total }] of transfers)
+  const checkEnded = (volumes: readonly LocalVolume[]): true | undefined => {
+    const isReportDue = Date.now() - reportedAt >= reportEveryMs;
+    if (isReportDue) reportedAt = Date.now();
+    for (const [name, transfer] of transfers)
       try {
         const volume = volumes.find(({ ID }) => ID === name);
         if (volume === undefined) throw new Error('its record was removed');
-        const copied = volume.Transfer?.CopiedBytes ?? 0;
-        if (hasTransferEnded(volume, id)) {
+        // `hasTransferEnded` throws if the transfer has failed.
+        if (hasTransferEnded(volume, transfer.id)) {
           transfers.delete(name);
-          showStatus(`${volumeDisplayName(name)}: restored`);
-          if (volume.LastTransfer?.Warning)
-            showWarning(`${volumeDisplayName(name)}: ${volume.LastTransfer.Warning}`);
-        } else if (isDue && copied > (reportedBytes.get(name) ?? 0)) {
-          reportedBytes.set(name, copied);
-          showStatus(`${volumeDisplayName(name)}: ${bytes(copied)} of ${bytes(total)}`);
-        }
+          showRestored(volume);
+        } else if (isReportDue) showProgress(volume, transfer);
       } catch (error) {
         transfers.delete(name);
         errors.set(name, errorText(error));
       }
     return transfers.size === 0 || undefined;
   };
-  await pollUntilResult(() => client.call('volume.list', {}), follow);
-  return errors;
+  return pollUntilResult(() => client.call('volume.list', {}), checkEnded);
+}
+
+function showRestored({ ID, LastTransfer }: LocalVolume): void {
+  showStatus(`${volumeDisplayName(ID)}: restored`);
+  if (LastTransfer?.Warning) showWarning(`${volumeDisplayName(ID)}: ${LastTransfer.Warning}`);
+}
+
+/** Shows how much has been copied, if that is more than was last shown. */
+function showProgress({ ID, Transfer }: LocalVolume, transfer: RunningTransfer): void {
+  const copied = Transfer?.CopiedBytes ?? 0;
+  if (copied <= transfer.shownBytes) return;
+  transfer.shownBytes = copied;
+  showStatus(`${volumeDisplayName(ID)}: ${bytes(copied)} of ${bytes(transfer.totalBytes)}`);
 }

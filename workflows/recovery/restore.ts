@@ -1,3 +1,12 @@
+/**
+ * Rebuilds a lost swarm on new servers, from a recovery file and the backups that it names:
+ *
+ * 1. Read the backups, show the plan, and ask for confirmation.
+ * 2. Form the swarm. The first server, the *founder*, receives the backed-up state, and the others join it. All nodes stay paused.
+ * 3. Restore the images and volumes, let the tasks start, and report the result.
+ *
+ * A *drill* (`--drill`) is a rehearsal on spare servers, while the real swarm keeps running.
+ */
 import { readFileSync } from 'node:fs';
 import { Client } from '../../client/client.ts';
 import { knownServers } from '../../client/known-servers.ts';
@@ -35,7 +44,7 @@ export interface RestoreOptions extends PlanOptions, SocketOptions {
 /** How long the proxy may need for its first check of the sites, ms. */
 const siteLimitMs = 30_000;
 
-function fileIn(path: string): RecoveryFile {
+function readRecoveryFile(path: string): RecoveryFile {
   const content = readFileSync(path);
   try {
     return parseRecoveryFile(content);
@@ -44,7 +53,8 @@ function fileIn(path: string): RecoveryFile {
   }
 }
 
-const step = <T>(server: Server, work: Promise<T>): Promise<T> =>
+/** Adds the server's name, and how to continue, to an error of `work`. */
+const onServer = <T>(server: Server, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => {
     throw server.failure(error, 'Fix the cause and run the same command again to continue.');
   });
@@ -55,7 +65,7 @@ export async function restoreSwarm(
   destinations: readonly string[],
   options: RestoreOptions,
 ): Promise<string | Summary> {
-  const file = fileIn(path);
+  const file = readRecoveryFile(path);
   const addresses = [...new Set(destinations)].map(serverAddress);
   // The pattern matches an IPv4 or IPv6 address, as opposed to an interface name.
   if (addresses.length > 1 && /^\d+\.|:.*:/.test(options.advertiseAddr ?? ''))
@@ -79,14 +89,14 @@ export async function restoreSwarm(
   if (!isResumed && !options.force && !(await isConfirmed(consequence, 'restore this plan')))
     return 'No server was changed.';
   const nodes = await formSwarm(servers, prepared, options);
-  // A drill (`--drill`) is a rehearsal on spare servers, and has no `useContext`. Its servers are not recorded on this workstation:
-  // the drill has the real swarm's ID, so commands for the real swarm would fail over to the drill.
+  // A drill has no `useContext`, and its servers are not recorded on this workstation. It has the real swarm's ID, so commands for the
+  // real swarm would fail over to it.
   if (useContext) {
     knownServers().update((all) => all.filter(({ swarmId }) => swarmId !== file.swarmId));
     for (const [server, node] of nodes) await record(server.name, node, founder.sendRequest);
     await founder.grantAccess().then(useContext);
   }
-  return step(founder, restoreAndStart(nodes, prepared, options));
+  return onServer(founder, restoreAndStart(nodes, prepared, options));
 }
 
 /** Installs the servers, gives the first one the state, and joins the others. They stay paused, so that no task starts yet. */
@@ -108,7 +118,7 @@ async function formSwarm(
     // An earlier run may have installed an older version.
     if (!isNew) await requireServiceHealth(new Client(founder.host).call);
   };
-  await Promise.all(servers.map((server) => step(server, provision(server))));
+  await Promise.all(servers.map((server) => onServer(server, provision(server))));
   const nodes = new Map<Server, Member>();
   for (const [i, server] of servers.entries()) {
     const enter = async (): Promise<Member> => {
@@ -117,7 +127,7 @@ async function formSwarm(
         await join(server, founder.sendRequest, { manager, advertiseAddr, availability: 'pause' });
       return register(server, founder.sendRequest);
     };
-    const node = await step(server, enter());
+    const node = await onServer(server, enter());
     server.report(`node ${nameOfMember(node)} is a ${node.Spec.Role} at ${node.Status.Addr}`);
     nodes.set(server, node);
   }

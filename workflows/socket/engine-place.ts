@@ -24,6 +24,7 @@ export interface FileChange {
 const dropIn = (unit: string): string => `/etc/systemd/system/${unit}.d/zz-natswarm.conf`;
 export const engineDropIns = [dropIn('docker.socket'), dropIn('docker.service')] as const;
 
+/** Matches dockerd's `-H` or `--host` flag in any spelling, and captures its value. */
 const hostFlag = /(?<=\s)(?:-H|--host)(?:=|\s+|(?=[a-z]+:))(\S+)/g;
 const hostsIn = (command: string): readonly string[] =>
   [...command.matchAll(hostFlag)].map(([, host = '']) => host);
@@ -57,20 +58,25 @@ export function moveEngine(engine: EngineUnits): readonly FileChange[] {
         'remove it there, run `systemctl restart docker`, then this command again',
     );
   // The unit docker.socket is always changed if it exists, because it occupies the default socket even if the engine does not use it.
-  const socket =
-    listens.length === 0
-      ? []
-      : [{ path: dropIn('docker.socket'), text: listensElsewhere(listens) }];
-  // The engine's address is changed where it is set: nowhere (the default), in a `-H` flag, in daemon.json, or in docker.socket (`fd://`).
-  if (hosts.length === 0) return [...socket, startedBy(`${command} --host=unix://${movedSocket}`)];
-  if (flags.some(isDefaultHost))
-    return [...socket, startedBy(command.replaceAll(hostFlag, movedFlag))];
-  if (hosts.some(isDefaultHost))
-    return [
-      ...socket,
-      { path: engineConfigPath(service), text: swapped(config, 'docker', 'docker-engine') },
-    ];
-  if (hosts.some((host) => host.startsWith('fd:')) && listens.some(isDefaultHost)) return socket;
+  const socketChanges: FileChange[] = [];
+  if (listens.length > 0)
+    socketChanges.push({ path: dropIn('docker.socket'), text: socketDropInText(listens) });
+
+  // The engine's address is changed where it is set.
+  const usesDefault = hosts.length === 0;
+  if (usesDefault)
+    return [...socketChanges, serviceDropIn(`${command} --host=unix://${movedSocket}`)];
+  const isSetByFlag = flags.some(isDefaultHost);
+  if (isSetByFlag)
+    return [...socketChanges, serviceDropIn(command.replaceAll(hostFlag, movedFlag))];
+  const isSetInConfigFile = hosts.some(isDefaultHost);
+  if (isSetInConfigFile) {
+    const text = swapped(config, 'docker', 'docker-engine');
+    return [...socketChanges, { path: engineConfigPath(service), text }];
+  }
+  const isSetBySocketUnit =
+    hosts.some((host) => host.startsWith('fd:')) && listens.some(isDefaultHost);
+  if (isSetBySocketUnit) return socketChanges;
   throw new Error(
     `the engine listens on ${hosts.join(', ')} and not on ${dockerSocket}: start natswarm with ` +
       `--host unix://${dockerSocket} and the engine’s socket as --engine`,
@@ -84,12 +90,13 @@ export const restoredConfig = (config: string): string =>
 const movedFlag = (flag: string, host: string): string =>
   isDefaultHost(host) ? `--host=unix://${movedSocket}` : flag;
 
-const startedBy = (command: string): FileChange => ({
+/** Returns the drop-in that makes docker.service run this command. */
+const serviceDropIn = (command: string): FileChange => ({
   path: dropIn('docker.service'),
   text: `# Written by natswarm install --take-socket\n[Service]\nExecStart=\nExecStart=${command}\n`,
 });
 
-function listensElsewhere(listens: readonly string[]): string {
+function socketDropInText(listens: readonly string[]): string {
   const lines = listens.map((one) => `ListenStream=${isDefaultHost(one) ? movedSocket : one}\n`);
   return `# Written by natswarm install --take-socket\n[Socket]\nListenStream=\n${lines.join('')}`;
 }

@@ -1,3 +1,13 @@
+/**
+ * Makes natswarm serve Docker's default socket ("takes" it), so that the docker CLI and containers that mount the socket see the swarm.
+ * The engine is moved to another socket, `movedSocket`. Returning the socket reverses that. Both restart the engine.
+ *
+ * Taking the socket changes three things on the disk:
+ * - a systemd socket unit for natswarm, which listens on the default socket;
+ * - the engine's systemd drop-ins or daemon.json, which name the moved socket;
+ * - natswarm's `engine` setting, which points at the moved socket.
+ * The unit's file is written first and removed last, so it also reveals an interrupted attempt.
+ */
 import type { ApiInfo } from '../../api/view/info.ts';
 import { defaultConfigFile as settingsFile } from '../../daemon/config.ts';
 import { errorText } from '../../domain/common/errors.ts';
@@ -28,9 +38,9 @@ export interface ServiceMachine extends ConfigSource {
   printLine(line: string): void;
 }
 
-const ownUnit = 'natswarm-docker.socket';
+const socketUnit = 'natswarm-docker.socket';
 /** The socket unit's file, which exists while natswarm has Docker's socket. */
-const unitFile = `/etc/systemd/system/${ownUnit}`;
+const unitFile = `/etc/systemd/system/${socketUnit}`;
 /** The maximum number of attempts to stop the daemon for its new socket. A client may start it again in between. */
 const stopsMax = 5;
 
@@ -55,18 +65,18 @@ export const isTaken = (machine: ServiceMachine): boolean => machine.read(unitFi
 /** Makes natswarm serve Docker's socket, and moves the engine to another one. Undoes that if a step fails or `scope` aborts. */
 export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): Promise<void> {
   requireValidDaemonConfig(machine);
-  const wasDaemonRunning = await runs(machine, 'natswarm.service');
+  const wasDaemonRunning = await isUnitActive(machine, 'natswarm.service');
   if (isTaken(machine)) {
-    if (await resume(machine)) return machine.printLine(`natswarm already serves ${dockerSocket}.`);
+    const isComplete = await resume(machine);
+    if (isComplete) return machine.printLine(`natswarm already serves ${dockerSocket}.`);
     machine.printLine('An earlier attempt was interrupted: the engine is moved back first.');
     await returnSocket(machine);
   }
-  if ((await property(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
+  if ((await unitProperty(machine, 'natswarm.service', 'LoadState')) !== 'loaded')
     throw new Error('natswarm.service is not installed; install it and try again');
   const engine = await findEngine(machine);
   await requireValidEngineConfig(machine);
   const changes = [
-    // The unit file is written first and removed last, because it marks that the other files were changed.
     { path: unitFile, text: unitText },
     ...moveEngine(engine),
     { path: settingsFile, text: withEngine(machine.read(settingsFile)) },
@@ -98,10 +108,10 @@ export async function takeSocket(machine: ServiceMachine, scope: AbortSignal): P
 
 /** Starts natswarm's socket unit and daemon if the unit is enabled but stopped. Returns false if the engine's move is incomplete. */
 async function resume(machine: ServiceMachine): Promise<boolean> {
-  if (await runs(machine, ownUnit)) return true;
-  const isEnabled = (await property(machine, ownUnit, 'UnitFileState')) === 'enabled';
+  if (await isUnitActive(machine, socketUnit)) return true;
+  const isEnabled = (await unitProperty(machine, socketUnit, 'UnitFileState')) === 'enabled';
   if (!isEnabled) return false;
-  await startOwnSocket(machine);
+  await startSocketUnit(machine);
   await machine.systemctl('start', 'natswarm.service');
   return true;
 }
@@ -117,7 +127,7 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
   const socket = await engineSocket(machine);
   const restartCommands =
     socket === undefined ? new Set<string>() : await prepareRestart(machine, socket);
-  await moveBack(machine, await runs(machine, 'natswarm.service'));
+  await moveBack(machine, await isUnitActive(machine, 'natswarm.service'));
   machine.printLine(`The engine is at ${dockerSocket} again.`);
   const problem = daemonConfigProblem(machine);
   if (problem !== undefined)
@@ -127,25 +137,24 @@ export async function returnSocket(machine: ServiceMachine): Promise<void> {
 
 /** Returns the socket that the engine listens on, or undefined if it is stopped. After an interrupted move, it can be either one. */
 export async function engineSocket(machine: ServiceMachine): Promise<string | undefined> {
-  if (!(await runs(machine, 'docker.service'))) return undefined;
+  if (!(await isUnitActive(machine, 'docker.service'))) return undefined;
   if (!isTaken(machine)) return dockerSocket;
-  return (await runs(machine, ownUnit)) || (await machine.responds(movedSocket))
-    ? movedSocket
-    : dockerSocket;
+  if (await isUnitActive(machine, socketUnit)) return movedSocket;
+  return (await machine.responds(movedSocket)) ? movedSocket : dockerSocket;
 }
 
 async function findEngine(machine: ServiceMachine): Promise<Parameters<typeof moveEngine>[0]> {
-  if ((await property(machine, 'docker.service', 'LoadState')) !== 'loaded')
+  if ((await unitProperty(machine, 'docker.service', 'LoadState')) !== 'loaded')
     throw new Error(
       'docker.service was not found. Start the engine with ' +
         `--host unix://${movedSocket}, and natswarm with --host unix://${dockerSocket} --engine unix://${movedSocket}`,
     );
   const service = await machine.systemctl('cat', 'docker.service');
-  const listens = await property(machine, 'docker.socket', 'Listen');
+  const listens = await unitProperty(machine, 'docker.socket', 'Listen');
   return {
     service,
     listens: [...listens.matchAll(/^(.+) \(Stream\)$/gm)].map(([, address = '']) => address),
-    running: machine.commandOf(await property(machine, 'docker.service', 'MainPID')),
+    running: machine.commandOf(await unitProperty(machine, 'docker.service', 'MainPID')),
     config: machine.read(engineConfigPath(service)),
   };
 }
@@ -170,7 +179,7 @@ async function prepareRestart(
   }
   if (LiveRestoreEnabled !== true) return new Set();
   const containers = (await machine.get(socket, '/containers/json')) as readonly ApiContainer[];
-  return new Set(containers.filter(holdsSocket).map(restartOf));
+  return new Set(containers.filter(mountsSocketFile).map(restartCommandFor));
 }
 
 /** Throws if the engine is in a swarm of Docker's own swarm mode. */
@@ -183,10 +192,10 @@ export function requireNoSwarm({ Swarm }: ApiInfo): void {
 }
 
 /** Reports whether a container mounts the socket file itself. One that mounts its directory sees the new socket. */
-const holdsSocket = ({ Mounts = [] }: ApiContainer): boolean =>
+const mountsSocketFile = ({ Mounts = [] }: ApiContainer): boolean =>
   Mounts.some(({ Source = '' }) => isDockerSocket(Source));
 
-function restartOf({ Id, Names, Labels = {} }: ApiContainer): string {
+function restartCommandFor({ Id, Names, Labels = {} }: ApiContainer): string {
   const service = Labels['com.docker.swarm.service.name'];
   return service === undefined
     ? `docker restart ${shellWord(Names[0]?.slice(1) ?? Id)}`
@@ -210,7 +219,7 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
   await machine.systemctl('start', 'natswarm.service');
   await stopEngine(machine, engine);
   // The socket must exist before the engine starts its containers, because some of them mount it.
-  await startOwnSocket(machine);
+  await startSocketUnit(machine);
   await restartEngine(machine, engine, 'start', movedSocket);
   scope.throwIfAborted();
   await machine.systemctl('start', 'natswarm.service');
@@ -219,11 +228,11 @@ async function switchOver(machine: ServiceMachine, scope: AbortSignal): Promise<
 }
 
 /** Stops the daemon and starts its socket unit. systemd refuses that while the daemon runs, and a client may restart it, so it retries. */
-async function startOwnSocket(machine: ServiceMachine): Promise<void> {
+async function startSocketUnit(machine: ServiceMachine): Promise<void> {
   for (let stops = 1; ; stops += 1)
     try {
       await machine.systemctl('stop', 'natswarm.service');
-      await machine.systemctl('enable', '--now', ownUnit);
+      await machine.systemctl('enable', '--now', socketUnit);
       return;
     } catch (error) {
       if (stops === stopsMax) throw error;
@@ -234,7 +243,7 @@ async function startOwnSocket(machine: ServiceMachine): Promise<void> {
 async function moveBack(machine: ServiceMachine, wasDaemonRunning: boolean): Promise<void> {
   const engine = await engineUnits(machine);
   // By default, the daemon would stop with its socket, and containers would have no DNS while the engine restarts.
-  await machine.systemctl('disable', '--now', ownUnit, '--job-mode=ignore-requirements');
+  await machine.systemctl('disable', '--now', socketUnit, '--job-mode=ignore-requirements');
   await restoreFiles(machine);
   await machine.systemctl('daemon-reload');
   // `restart` is used instead of a stop and a start. A daemon in a restart loop starts the engine each time, which would cancel a stop.
@@ -247,7 +256,7 @@ async function moveBack(machine: ServiceMachine, wasDaemonRunning: boolean): Pro
 }
 
 async function engineUnits(machine: ServiceMachine): Promise<readonly string[]> {
-  const hasSocket = (await property(machine, 'docker.socket', 'LoadState')) === 'loaded';
+  const hasSocket = (await unitProperty(machine, 'docker.socket', 'LoadState')) === 'loaded';
   return hasSocket ? ['docker.socket', 'docker.service'] : ['docker.service'];
 }
 
@@ -281,11 +290,11 @@ async function restoreFiles(machine: ServiceMachine): Promise<void> {
     if (machine.read(path) !== text) machine.write(path, text);
 }
 
-const property = async (machine: ServiceMachine, unit: string, name: string): Promise<string> =>
+const unitProperty = async (machine: ServiceMachine, unit: string, name: string): Promise<string> =>
   (await machine.systemctl('show', '--value', `--property=${name}`, unit)).trim();
 /** Reports whether a unit is neither inactive nor failed. A service that has just crashed counts, because systemd is restarting it. */
-const runs = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
-  !['inactive', 'failed'].includes(await property(machine, unit, 'ActiveState'));
+const isUnitActive = async (machine: ServiceMachine, unit: string): Promise<boolean> =>
+  !['inactive', 'failed'].includes(await unitProperty(machine, unit, 'ActiveState'));
 
 const withEngine = (text: string): string => withSetting(text, 'engine', `unix://${movedSocket}`);
 /** Removes the moved socket from the text of natswarm's settings. Returns '', which deletes the file, if no other setting remains. */

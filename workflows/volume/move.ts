@@ -26,18 +26,18 @@ export async function moveVolumes(
   if (from === undefined && (name === '' || to === undefined))
     throw new Error('name a volume and --to NODE, or empty a node with --from NODE');
   const nodeId = from && (await client.get<ApiNode>(`/nodes/${encodeURIComponent(from)}`)).ID;
-  const isThere = (volume: LocalVolume): boolean =>
+  const isOnSource = (volume: LocalVolume): boolean =>
     !volume.Orphaned && liveCopies(volume).some(({ NodeID }) => NodeID === nodeId);
   const names =
     name === ''
-      ? (await client.call('volume.list', {})).filter(isThere).map(({ ID }) => ID)
+      ? (await client.call('volume.list', {})).filter(isOnSource).map(({ ID }) => ID)
       : [name];
   if (names.length === 0) return `Node ${from} is the home of no volume.`;
   const failures: string[] = [];
   for (const one of names) {
     const volume = await client.call('volume.get', { id: one });
     // The volume may have moved already, together with an earlier volume of this loop.
-    if (name === '' && !isThere(volume)) continue;
+    if (name === '' && !isOnSource(volume)) continue;
     const targets = to === undefined ? await rankTargetNodes(client, nodeId, [volume]) : [to];
     await moveTo(client, volume, targets, options).catch((error: unknown) =>
       failures.push(errorText(error)),
@@ -63,18 +63,18 @@ export async function rankTargetNodes(
   const membersOn = (id: string): number =>
     copies.filter(({ NodeID, Users }) => NodeID === id && Users.some((one) => peers.includes(one)))
       .length;
-  return (await client.get<readonly ApiNode[]>('/nodes'))
-    .flatMap(({ ID, Spec, Status }) =>
-      ID !== nodeId && Status.State === 'ready' && Spec.Availability === 'active' ? ID : [],
-    )
-    .sort((a, b) => membersOn(a) - membersOn(b) || dataOn(a) - dataOn(b));
+  const isCandidate = ({ ID, Spec, Status }: ApiNode): boolean =>
+    ID !== nodeId && Status.State === 'ready' && Spec.Availability === 'active';
+  const nodes = await client.get<readonly ApiNode[]>('/nodes');
+  const candidates = nodes.filter(isCandidate).map(({ ID }) => ID);
+  return candidates.sort((a, b) => membersOn(a) - membersOn(b) || dataOn(a) - dataOn(b));
 }
 
 /** Moves a volume to the first target that the swarm accepts, and waits for the transfer. */
 async function moveTo(
   client: Client,
   volume: LocalVolume,
-  [node, ...others]: readonly string[],
+  [node, ...fallbacks]: readonly string[],
   options: MoveOptions,
 ): Promise<void> {
   if (node === undefined) throw new Error(`no other node can take volume ${volume.ID}`);
@@ -91,8 +91,9 @@ async function moveTo(
     });
   } catch (error) {
     // Only a refusal (4xx) leads to the next target. After any other error, the move may have begun.
-    if (others.length === 0 || !(error instanceof HttpError) || error.status >= 500) throw error;
-    return moveTo(client, volume, others, options);
+    const isRefusal = error instanceof HttpError && error.status < 500;
+    if (!isRefusal || fallbacks.length === 0) throw error;
+    return moveTo(client, volume, fallbacks, options);
   }
   await followTransfer(client, volume.ID, id);
   for (const { ID, LastTransfer } of await client.call('volume.list', {}))
