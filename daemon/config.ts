@@ -1,3 +1,7 @@
+/**
+ * Reads the daemon's settings. In order of precedence, they come from flags, NATSWARM_* variables, the JSON file, and defaults.
+ * `addDaemonOptions` lets commander parse the flags and variables. `readConfig` then adds the file, and checks how the settings combine.
+ */
 import { existsSync } from 'node:fs';
 import { Command, Option } from 'commander';
 import { newestLevel } from '../domain/store/format/levels.ts';
@@ -20,8 +24,6 @@ import { parseJson } from '../lib/parse-json.ts';
 
 export type { Config };
 
-/* Reads the daemon's settings. In order of precedence, they come from flags, NATSWARM_* variables, the JSON file, and defaults. */
-
 export const defaultConfigFile = '/etc/natswarm/daemon.json';
 
 // A `Setting` is a row of the table `settings`: its `flag`, such as `state-dir <DIR>`, its parser, and its default, `fallback`.
@@ -41,10 +43,10 @@ const isEmptyVariable = (setting: Setting): boolean => process.env[envOf(setting
  */
 const parserOf = (setting: Setting): ((text: string) => unknown) =>
   ((text: string, before?: never) =>
-    text === '' && isEmptyVariable(setting) ? before : parsed(setting, text, before)) as never;
+    text === '' && isEmptyVariable(setting) ? before : parseValue(setting, text, before)) as never;
 
 /** Parses a setting's text, after `bare` has removed surrounding whitespace and quotes. */
-const parsed = (setting: Setting, text: string, before?: never): unknown =>
+const parseValue = (setting: Setting, text: string, before?: never): unknown =>
   setting.parse === undefined ? bare(text) : setting.parse(bare(text), before);
 
 /** Adds `--config` and a flag for every setting to the command. Commander also reads each flag's NATSWARM_* variable. */
@@ -78,19 +80,7 @@ export function readConfig(command: Command): Config {
   const values = Object.fromEntries(
     Object.entries(settings).map(([key, row]) => [key, valueOf(row, command, fromFile, path)]),
   ) as unknown as Values;
-  if (values.busPort === values.routePort)
-    throw new Error(`"bus-port" and "route-port" are both ${values.busPort}: they must differ`);
-  const remote = values.hosts.find(isTcp);
-  if (remote !== undefined && values.tlsDir === '' && !values.insecureTcp)
-    throw new Error(
-      `"${remote}" without TLS would give anyone who can connect root access to this machine: use --tls-dir ` +
-        '(`natswarm api-certificates` creates the certificates), or --insecure-tcp',
-    );
-  // Only a dashboard that is disabled (an empty address) or on a loopback address may do without TLS.
-  if (!/^(?:$|127\.|localhost:|\[::1\])/.test(values.dashboardAddr) && values.tlsDir === '')
-    throw new Error(
-      `"dashboard" at ${values.dashboardAddr} can be reached by others: use --tls-dir, or 127.0.0.1`,
-    );
+  checkCombinations(values);
   return Object.freeze({
     ...values,
     labels: labelsFrom(values.labels),
@@ -102,6 +92,23 @@ export function readConfig(command: Command): Config {
   });
 }
 
+/** Throws if two ports clash, or if the API or the dashboard would be open to the network without TLS. */
+function checkCombinations(values: Values): void {
+  if (values.busPort === values.routePort)
+    throw new Error(`"bus-port" and "route-port" are both ${values.busPort}: they must differ`);
+  const remote = values.hosts.find(isTcp);
+  if (remote !== undefined && values.tlsDir === '' && !values.insecureTcp)
+    throw new Error(
+      `"${remote}" without TLS would give anyone who can connect root access to this machine: use --tls-dir ` +
+        '(`natswarm api-certificates` creates the certificates), or --insecure-tcp',
+    );
+  const isDashboardOffOrLocal = /^(?:$|127\.|localhost:|\[::1\])/.test(values.dashboardAddr);
+  if (!isDashboardOffOrLocal && values.tlsDir === '')
+    throw new Error(
+      `"dashboard" at ${values.dashboardAddr} can be reached by others: use --tls-dir, or 127.0.0.1`,
+    );
+}
+
 /** Returns the trace endpoint from OpenTelemetry's variables, or ''. Unsupported values are ignored: they may be for other programs. */
 function collectorIn(env: Readonly<Record<string, string | undefined>>): string {
   const {
@@ -109,8 +116,10 @@ function collectorIn(env: Readonly<Record<string, string | undefined>>): string 
     OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: tracesUrl = '',
   } = env;
   try {
+    if (tracesUrl === '') return collector(all);
     // The variable for traces already has the whole path, so `collector` only validates it, and throws if it is invalid.
-    return tracesUrl === '' ? collector(all) : collector(tracesUrl) && tracesUrl;
+    collector(tracesUrl);
+    return tracesUrl;
   } catch {
     return '';
   }
@@ -168,10 +177,12 @@ function valueOf(
   const given = command.getOptionValue(key) as unknown;
   const inFile = file.get(nameOf(setting));
   const source = command.getOptionValueSource(key);
-  const isEmpty = source === 'env' && isEmptyVariable(setting);
-  if (source !== 'default' && given !== undefined && !isEmpty) return given;
-  if (isEmpty && inFile === undefined) return setting.fallback;
-  if (inFile === undefined || inFile === null || inFile === '') return given ?? setting.fallback;
+  const isFromEmptyVariable = source === 'env' && isEmptyVariable(setting);
+  const isFromFlagOrVariable = source !== 'default' && given !== undefined && !isFromEmptyVariable;
+  if (isFromFlagOrVariable) return given;
+  if (isFromEmptyVariable && inFile === undefined) return setting.fallback;
+  const isUnsetInFile = inFile === undefined || inFile === null || inFile === '';
+  if (isUnsetInFile) return given ?? setting.fallback;
   try {
     return fromFileValue(setting, inFile);
   } catch (error) {
@@ -182,14 +193,16 @@ function valueOf(
   }
 }
 
+/** Parses a JSON value of the file like the text of a flag. Labels may also be an object of names and values. */
 function fromFileValue(setting: Setting, value: unknown): unknown {
-  // each element of an array is one label, with its commas
-  if (setting === settings.labels && typeof value === 'object')
-    return Array.isArray(value)
-      ? value.map((one) => label(bare(String(one))))
-      : Object.entries(value ?? {}).map(([name, one]) => label(`${name}=${String(one)}`));
+  if (setting === settings.labels) {
+    // Each element of an array is one label, even if it has commas.
+    if (Array.isArray(value)) return value.map((one) => label(bare(String(one))));
+    if (typeof value === 'object')
+      return Object.entries(value ?? {}).map(([name, one]) => label(`${name}=${String(one)}`));
+  }
   const texts = Array.isArray(value) ? value.map(String) : [String(value)];
-  return parsed(setting, texts.join(','));
+  return parseValue(setting, texts.join(','));
 }
 
 /** Returns the NATSWARM_* variables that match no setting, which are most likely typos. */

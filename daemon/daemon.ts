@@ -1,3 +1,11 @@
+/**
+ * The main function of `natswarm daemon`. `runDaemon` sets up the process: its log, signals and exit code. `serve` then
+ *
+ * 1. locks the state and run directories, and starts DNS for containers, which must not wait for anything else;
+ * 2. waits for Docker Engine;
+ * 3. starts the node's actors under a supervisor, and opens the API;
+ * 4. on a stop signal, hands over the leadership and stops everything. Containers keep running.
+ */
 import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import type { Executor } from '../actors/agent/ports/executor.ts';
@@ -53,12 +61,37 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
   process.env['PATH'] = pathWithBundledRestic(process.env['PATH']);
   // The reader of stderr may have exited, which must not crash the daemon.
   process.stderr.on('error', () => undefined);
+  raisePriority();
+  trimMemory();
+  const scope = stopSignal(logger);
+  process.on('uncaughtException', (error) => {
+    logger.fatal({ error: error.stack ?? String(error) }, 'uncaught');
+    process.exit(70);
+  });
+  try {
+    const traces = actorLog(logger, { actor: 'traces' });
+    const endTraces = await startTraces(config.traceEndpoint, traces);
+    await serve(config, parts, logger, scope);
+    await endTraces();
+    logger.info({}, 'stopped');
+    process.exit(0);
+  } catch (error) {
+    logger.fatal({ error: errorText(error) }, 'cannot_run');
+    process.stderr.write(`natswarm: ${errorText(error)}\n`);
+    process.exit(1);
+  }
+}
+
+function raisePriority(): void {
   try {
     setPriority(niceness);
   } catch {
-    // a container may lack the permission: the daemon runs with the normal priority
+    // A container may lack the permission. The daemon then runs with the normal priority.
   }
-  trimMemory();
+}
+
+/** Installs the handlers of SIGTERM and SIGINT, and returns a signal that aborts when one of them arrives. */
+function stopSignal(logger: Logger): AbortSignal {
   const scope = new AbortController();
   const stop = (signal: NodeJS.Signals): void => {
     logger.info({ signal }, 'stopping');
@@ -70,22 +103,7 @@ export async function runDaemon(config: Config, parts: DaemonParts = {}): Promis
     setImmediate(() => process.off(signal, stop));
   };
   process.on('SIGTERM', stop).on('SIGINT', stop);
-  process.on('uncaughtException', (error) => {
-    logger.fatal({ error: error.stack ?? String(error) }, 'uncaught');
-    process.exit(70);
-  });
-  try {
-    const traces = actorLog(logger, { actor: 'traces' });
-    const endTraces = await startTraces(config.traceEndpoint, traces);
-    await serve(config, parts, logger, scope.signal);
-    await endTraces();
-    logger.info({}, 'stopped');
-    process.exit(0);
-  } catch (error) {
-    logger.fatal({ error: errorText(error) }, 'cannot_run');
-    process.stderr.write(`natswarm: ${errorText(error)}\n`);
-    process.exit(1);
-  }
+  return scope.signal;
 }
 
 /** Starts the daemon's parts, serves until `scope` aborts, and then stops the parts in order. Rejects if the supervisor gives up. */
@@ -125,6 +143,7 @@ async function serve(
   });
   const engineSubnets = async (): Promise<readonly string[]> =>
     (await engineFacts(config.engineSocket, scope)).subnets;
+  // The node and the API need each other, so the node gets a function that returns the API, which is created below.
   const node = new SwarmNode(
     nodePorts({
       api: () => api.deps,
@@ -143,6 +162,18 @@ async function serve(
   );
   const log = actorLog(logger, { actor: 'api' });
   const api = nodeApi(node, config, files, log);
+  handleNodeSignals(node, report);
+  node.start();
+  const closeApi = await serveApi(api, config, sockets, log);
+  logger.info({ hosts: config.hosts, sockets, swarm: node.local().state }, 'ready');
+  await Promise.race([aborted(scope), escalated]);
+  // Hand over first, because stopping the actors takes longer than the other managers' clients should wait.
+  await Promise.all([node.handOver(), closeApi()]);
+  await supervisor.stopAll();
+  await Promise.all([nameServer.drain(), bypass.beforeStop()]);
+}
+
+function handleNodeSignals(node: SwarmNode, report: Report): void {
   // SIGHUP renews the node's certificate.
   const renew = (): void => node.renew();
   process.on('SIGHUP', renew);
@@ -152,14 +183,6 @@ async function serve(
     if (await isShuttingDown()) await node.endSession();
   };
   process.on('SIGUSR2', () => background(endSession(), report, 'session_not_ended'));
-  node.start();
-  const closeApi = await serveApi(api, config, sockets, log);
-  logger.info({ hosts: config.hosts, sockets, swarm: node.local().state }, 'ready');
-  await Promise.race([aborted(scope), escalated]);
-  // Hand over first, because stopping the actors takes longer than the other managers' clients should wait.
-  await Promise.all([node.handOver(), closeApi()]);
-  await supervisor.stopAll();
-  await Promise.all([nameServer.drain(), bypass.beforeStop()]);
 }
 
 /** Creates the executor and waits for the engine. Resolves with undefined if the scope aborts before the engine responds. */

@@ -9,11 +9,13 @@ const waitingBytesMax = 1024 * 1024;
 export function logOutput(): DestinationStream {
   const kind = fstatSync(1);
   const write = kind.isFIFO() || kind.isSocket() || isatty(1) ? toStream() : toFile;
-  let lost = 0;
+  let lostLines = 0;
   return {
     write: (line) => {
-      const notice = { level: 'warn', lines: lost, msg: 'log_lost' };
-      lost = write(lost === 0 ? line : `${JSON.stringify(notice)}\n${line}`) ? 0 : lost + 1;
+      const notice = { level: 'warn', lines: lostLines, msg: 'log_lost' };
+      const text = lostLines === 0 ? line : `${JSON.stringify(notice)}\n${line}`;
+      const isWritten = write(text);
+      lostLines = isWritten ? 0 : lostLines + 1;
     },
   };
 }

@@ -24,34 +24,28 @@ export async function probeTask(
   { url, ownPort }: ProbeUrl,
   route?: ProbeRequest['route'],
 ): Promise<ProbeResponse> {
-  const { protocol, hostname, port, host, pathname, search } = new URL(
-    url.replace('://:', '://localhost:'),
-  );
+  const urlWithHost = url.replace('://:', '://localhost:');
+  const { protocol, hostname, port, host, pathname, search } = new URL(urlWithHost);
+  const path = pathname + search;
   if (route !== undefined) {
     const to = { host: hostname, port: Number(port) || 80 };
-    const result = await probeFromProxy(engineSocket, taskId, to, {
-      ...route,
-      path: pathname + search,
-    });
+    const result = await probeFromProxy(engineSocket, taskId, to, { ...route, path });
     return { status: 0, text: '', isSilent: result !== 'response', isClosed: result === 'closed' };
   }
   const signal = timeoutSignal(limits.probeMs);
   const isTls = protocol === 'https:';
+  const defaultPort = isTls ? 443 : 80;
   const target = hostname.replace(/[[\]]/g, '');
   try {
+    const remote = { host: target, port: Number(port) || defaultPort };
     const plain =
       ownPort === undefined
-        ? await connectFrom(
-            engineSocket,
-            taskId,
-            { host: target, port: Number(port) || (isTls ? 443 : 80) },
-            signal,
-          )
+        ? await connectFrom(engineSocket, taskId, remote, signal)
         : await connectToTask(engineSocket, taskId, ownPort, signal);
     // SNI allows no IP address. Without it, the certificate is verified against `host`.
     const sni = isIP(target) === 0 ? { servername: target } : {};
     const socket = isTls ? connectTls({ socket: plain, host: target, ...sni }) : plain;
-    return await getOverSocket(socket, { host, path: pathname + search }, signal);
+    return await getOverSocket(socket, { host, path }, signal);
   } catch (error) {
     if (signal.aborted)
       throw new Fault(

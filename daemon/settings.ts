@@ -1,3 +1,4 @@
+/** The table of the daemon's settings, preceded by its parsers. Each parser converts a user's text, or throws if it is invalid. */
 import { InvalidArgumentError } from 'commander';
 import { durationIn } from '../domain/common/duration.ts';
 import { limits } from '../domain/common/limits.ts';

@@ -1,3 +1,7 @@
+/**
+ * Opens TCP connections to a local task (`connectToTask`), or from inside a task's network namespace (`connectFrom`, `dialerIn`).
+ * The latter need a child process in that namespace, the *dialer*.
+ */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
@@ -56,6 +60,17 @@ process.on('message', ({ id, ...to }) => {
 
 type DialFailure = Pick<NodeJS.ErrnoException, 'message' | 'code'>;
 
+/** The dialer's response to the request with this ID. On success, the socket is passed beside it. */
+interface DialResponse {
+  readonly id: number;
+  readonly error?: DialFailure;
+}
+
+interface DialerOptions {
+  readonly nameservers?: readonly string[];
+  readonly keepsOpen?: boolean;
+}
+
 /** The dialer process itself failed, so nothing is known about the target address. */
 export class DialerError extends Error {}
 
@@ -66,27 +81,28 @@ export class DialerError extends Error {}
 export function dialerIn(
   namespace: string,
   scope: AbortSignal,
-  {
-    nameservers = [],
-    keepsOpen = false,
-  }: { readonly nameservers?: readonly string[]; readonly keepsOpen?: boolean } = {},
+  { nameservers = [], keepsOpen = false }: DialerOptions = {},
 ): Dial {
-  const node = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
+  const command = ['nsenter', `--net=${namespace}`, '--', process.execPath, '--eval', dialer, '--'];
   const stdio = ['ignore', 'ignore', 'pipe', 'ipc'] as const;
-  const child = startProcess([...node, ...nameservers], { scope, stdio: [...stdio] });
+  const child = startProcess([...command, ...nameservers], { scope, stdio: [...stdio] });
   // The child exits with this process, and must not keep it alive.
   for (const handle of [child, child.channel, child.stderr as Socket]) handle?.unref();
-  const ended = child.ended
+  // This promise never resolves. It rejects when the child exits, which fails all pending requests.
+  const exited = child.ended
     .then(failureOf, errorText)
     .then((why) => Promise.reject(new DialerError(why)));
+  // A request's ID is the index of its callback.
   const callbacks: ((socket: Socket | undefined, error?: DialFailure) => void)[] = [];
   const sockets: Socket[] = [];
-  child.on('message', ({ id, error }: { id: number; error?: DialFailure }, socket?: Socket) => {
+  child.on('message', ({ id, error }: DialResponse, socket?: Socket) => {
     // The 'error' event can be ignored, because reads and writes receive the error.
     if (socket) sockets.push(socket.on('error', () => undefined));
     callbacks[id]?.(socket, error);
   });
-  ended.catch(() => keepsOpen || sockets.forEach((socket) => socket.destroy()));
+  exited.catch(() => {
+    if (!keepsOpen) for (const socket of sockets) socket.destroy();
+  });
   return (to, timeout) =>
     new Promise((resolve, reject) => {
       // A send error is ignored, because the child's exit reports the cause.
@@ -94,7 +110,7 @@ export function dialerIn(
       callbacks.push((socket, error) =>
         socket ? resolve(socket) : reject(Object.assign(new Error(error?.message), error)),
       );
-      ended.catch(reject);
+      exited.catch(reject);
     });
 }
 

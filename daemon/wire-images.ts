@@ -46,7 +46,11 @@ export function pullTracker(
     cleanup.trackPull(image, buildMs === undefined ? undefined : 'swarm', buildMs);
 }
 
-/** Wires image distribution: the node serves its images to other nodes, and fetches theirs, while its agent runs. */
+/**
+ * Wires image distribution: the node serves its images to other nodes, and fetches theirs. The agent runs two parts of the result:
+ * - `serve` listens on the image port, retries while that port is taken, and regularly deletes leftover parts of images;
+ * - `watch` reports each change of the engine's images or of the port.
+ */
 export function nodeImages(
   { config, files, storage }: ImagesWiring,
   { nodeId, listenAddr }: NodeIdentity,
@@ -56,6 +60,7 @@ export function nodeImages(
   const dir = join(config.stateDir, 'images');
   const store = new BlobStore(dir);
   const memberOf = memberReader(files);
+  // The listener exists only while `serve` runs and has the port.
   let listener: ImageListener | undefined;
   const engine = new EngineClient(config.engineSocket);
   const cleanup = cleanupOf(engine, files, report);
@@ -84,20 +89,20 @@ export function nodeImages(
       announce();
     } catch (error) {
       const todo = 'free the port, or choose another one with --image-port';
-      if (lastListenError !== errorText(error))
-        report('images_not_served', { error: (lastListenError = errorText(error)), todo }, 'warn');
+      const text = errorText(error);
+      if (text === lastListenError) return;
+      lastListenError = text;
+      report('images_not_served', { error: text, todo }, 'warn');
     }
   };
-  const needsPort = (): boolean => listener === undefined && config.imagePort !== 0;
+  const shouldListen = (): boolean => listener === undefined && config.imagePort !== 0;
   const serve = async (serving: AbortSignal): Promise<void> => {
     const forget = files.onCertificates(() => listener?.renew());
     try {
       while (!serving.aborted) {
-        if (needsPort()) await tryListen();
-        await store
-          .sweep()
-          .catch((error: unknown) => report('image_parts_left', { error }, 'warn'));
-        await pause(systemClock, needsPort() ? listenEveryMs : sweepEveryMs, serving);
+        if (shouldListen()) await tryListen();
+        await sweepParts(store, report);
+        await pause(systemClock, shouldListen() ? listenEveryMs : sweepEveryMs, serving);
       }
     } finally {
       forget();
@@ -119,3 +124,7 @@ export function nodeImages(
   };
   return Object.assign(images, { serve, watch, close, cleanUp: cleanup.removeOne.bind(cleanup) });
 }
+
+/** Deletes the leftover parts of images. A failure is only logged. */
+const sweepParts = (store: BlobStore, report: Report): Promise<unknown> =>
+  store.sweep().catch((error: unknown) => report('image_parts_left', { error }, 'warn'));

@@ -1,3 +1,4 @@
+/** Delivers one alert to one destination: by SMTP (`mail`), or by HTTP (`post`) to a webhook, Slack, Discord, ntfy or a heartbeat URL. */
 import { createHmac } from 'node:crypto';
 import { hostname } from 'node:os';
 import { createTransport } from 'nodemailer';
@@ -48,16 +49,19 @@ interface RecipientError {
 
 /** Sends an alert by mail or HTTP, and never rejects. Errors contain only codes, because messages and responses may quote the URL. */
 export function sendAlert(to: Destination, message: Envelope): Promise<Delivery> {
-  return (to.type === 'smtp' ? mail(to, message) : post(to, message)).catch((error: unknown) => {
-    const { name, code, originalCode, cause, responseCode, rejectedErrors } = error as SendError;
-    if (name === 'TimeoutError') return { error: `no response within ${limitMs / 1_000} s` };
-    const refused = refusalsIn(to, rejectedErrors);
-    if (refused.length > 0) return { error: refusalText(refused), refused };
-    // The error's wording depends on the kind of server: SMTP with a login (`mail`), SMTP without one (`relay`), or HTTP.
-    const smtpKind = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
-    const server = to.type === 'smtp' ? smtpKind : 'http';
-    return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, server) };
-  });
+  const sent = to.type === 'smtp' ? mail(to, message) : post(to, message);
+  return sent.catch((error: unknown) => failedDelivery(to, error));
+}
+
+function failedDelivery(to: Destination, error: unknown): Delivery {
+  const { name, code, originalCode, cause, responseCode, rejectedErrors } = error as SendError;
+  if (name === 'TimeoutError') return { error: `no response within ${limitMs / 1_000} s` };
+  const refused = refusalsIn(to, rejectedErrors);
+  if (refused.length > 0) return { error: refusalText(refused), refused };
+  // The error's wording depends on the kind of server: SMTP with a login (`mail`), SMTP without one (`relay`), or HTTP.
+  const smtpKind = hasLogin(new URL(to.url)) ? 'mail' : 'relay';
+  const server = to.type === 'smtp' ? smtpKind : 'http';
+  return { error: connectionError(cause?.code ?? originalCode ?? code, responseCode, server) };
 }
 
 /** Returns the signature headers of the Standard Webhooks specification. */
@@ -105,20 +109,26 @@ async function readBodyStart({ body }: Response): Promise<string> {
   return bytes.toString();
 }
 
+/** Returns the Authorization header: the destination's token, or else the login in its URL. */
+function authorizationFor({ token }: Destination, url: URL): string | undefined {
+  const login = loginOf(url);
+  if (token) return `Bearer ${token}`;
+  return login && `Basic ${Buffer.from(`${login.user}:${login.pass}`).toString('base64')}`;
+}
+
+/** Sends an alert as a POST request with a JSON body. A heartbeat is a GET request without a body. */
 async function post(to: Destination, message: Envelope): Promise<Delivery> {
   const url = new URL(to.url);
-  const login = loginOf(url);
-  const basic = login && `Basic ${Buffer.from(`${login.user}:${login.pass}`).toString('base64')}`;
-  const authorization = to.token ? `Bearer ${to.token}` : basic;
+  const authorization = authorizationFor(to, url);
   // fetch rejects a URL with credentials, so they are sent in the header.
   Object.assign(url, { username: '', password: '' });
   const body = to.type === 'heartbeat' ? undefined : JSON.stringify(contentFor(to, message, url));
-  const headers = {
-    'user-agent': 'natswarm',
-    ...(authorization && { authorization }),
-    ...(body && { 'content-type': 'application/json' }),
-    ...(body && to.type === 'webhook' && signature(to.signingKey, message, body)),
-  };
+  const headers: Record<string, string> = { 'user-agent': 'natswarm' };
+  if (authorization) headers['authorization'] = authorization;
+  if (body) {
+    headers['content-type'] = 'application/json';
+    if (to.type === 'webhook') Object.assign(headers, signature(to.signingKey, message, body));
+  }
   const response = await fetch(url, {
     ...(body && { method: 'POST', body }),
     headers,
@@ -154,14 +164,15 @@ async function mail(destination: Destination, message: Envelope): Promise<Delive
   // A retry is only for the recipients that the server deferred. They may have been removed from the destination since.
   if (recipients.length === 0) return {};
   const url = new URL(destination.url);
-  const [secure, auth] = [url.protocol === 'smtps:', loginOf(url)];
+  const secure = url.protocol === 'smtps:';
+  const auth = loginOf(url);
+  const skipsVerification = !auth && url.searchParams.get('tls') === 'unverified';
   const transport = createTransport({
     host: url.hostname.replace(/^\[(.*)\]$/, '$1'),
     port: Number(url.port) || (secure ? 465 : 587),
     secure,
     name: ehloName(hostname(), from),
-    ...(!auth &&
-      url.searchParams.get('tls') === 'unverified' && { tls: { rejectUnauthorized: false } }),
+    ...(skipsVerification && { tls: { rejectUnauthorized: false } }),
     ...(auth && { auth, requireTLS: true }),
     connectionTimeout: limitMs,
     greetingTimeout: limitMs,

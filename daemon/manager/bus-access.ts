@@ -32,42 +32,18 @@ export async function openAccess(
   // Bus clients get a separate connection, so that their traffic does not delay the manager's messages.
   const clients = await ownBus(wiring, identity, 'clients', report, scope);
   const relayLink = await ownLink(wiring, identity, users.bus, 'asks', scope);
-  const root = rootOf(files, scope);
+  const root = cachedRootFile(files, scope);
   // Resolves when the event archive of the last `serve` is closed.
   let archiveClosed = Promise.resolve();
   const serve = (manager: RunningManager): Unsubscribe => {
-    // Records the key with which a node has authenticated, if the state knows none: an earlier version did not store them.
+    // Records the key with which a node has authenticated if the state has none for it, because earlier versions stored no keys.
     const recordProvedKey = provedKeys(manager);
     const endRelay = relayActorRequests(
       relayLink,
       (id) => clientOf(manager.view(), id) !== undefined,
     );
     const endClients = startServingClients(wiring, manager, clients, identity.nodeId, report);
-    const options: AuthOptions = {
-      onProved: (nodeId, pem) =>
-        recordProvedKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
-      issuer: nkeyFromSeed(files.mustKeys().busIssuerSeed),
-      clusterId: identity.clusterId,
-      roots: cachedRoots(() => rootsOf(manager.view(), root())),
-      isRevoked: (nodeId, role) => {
-        const node = manager.view().node(nodeId);
-        return node === undefined || (role === 'manager' && node.role !== 'manager');
-      },
-      // A node or client is barred for a while after it has sent too much.
-      isBarred: (id) => {
-        const member = manager.view().node(id) ?? clientOf(manager.view(), id);
-        return member !== undefined && isBarred(member, Date.now());
-      },
-      // While there is a leader, this manager's state counts as up to date. A client that is missing from that state was removed.
-      isCurrent: () => manager.leaderId() !== '',
-      now: Date.now,
-      ofClient: (clientId) => {
-        const view = manager.view();
-        const client = clientOf(view, clientId);
-        return client && subjectsOf(client);
-      },
-      onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
-    };
+    const options = authOptions(manager, { files, identity, root, recordProvedKey, report });
     const endAuth = serveAuth(link, options, takeBufferedRequests());
     return () => {
       endRelay();
@@ -85,8 +61,49 @@ export async function openAccess(
   };
 }
 
+interface AuthSources {
+  readonly files: NodeFiles;
+  readonly identity: NodeIdentity;
+  /** Returns the text of the node's root certificate file. */
+  readonly root: () => string;
+  readonly recordProvedKey: ReturnType<typeof provedKeys>;
+  readonly report: Report;
+}
+
+/** Returns the rules for admitting connections. They consult the manager's current state for each connection. */
+function authOptions(
+  manager: RunningManager,
+  { files, identity, root, recordProvedKey, report }: AuthSources,
+): AuthOptions {
+  return {
+    onProved: (nodeId, pem) =>
+      recordProvedKey(nodeId, () => readCertificate(pem).publicKeyDer.toString('base64')),
+    issuer: nkeyFromSeed(files.mustKeys().busIssuerSeed),
+    clusterId: identity.clusterId,
+    roots: cachedRoots(() => trustedRoots(manager.view(), root())),
+    isRevoked: (nodeId, role) => {
+      const node = manager.view().node(nodeId);
+      return node === undefined || (role === 'manager' && node.role !== 'manager');
+    },
+    // A node or client is barred for a while after it has sent too much.
+    isBarred: (id) => {
+      const member = manager.view().node(id) ?? clientOf(manager.view(), id);
+      return member !== undefined && isBarred(member, Date.now());
+    },
+    // While there is a leader, this manager's state counts as up to date. A client that is missing from that state was removed.
+    isCurrent: () => manager.leaderId() !== '',
+    now: Date.now,
+    ofClient: (clientId) => {
+      const view = manager.view();
+      const client = clientOf(view, clientId);
+      return client && subjectsOf(client);
+    },
+    onDenied: (denial) => report('bus_connection_denied', denial, 'warn'),
+  };
+}
+
 /** Returns a getter for the node's root certificate file. Every connection needs that file, so its text is cached until it changes. */
-function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
+function cachedRootFile(files: NodeFiles, scope: AbortSignal): () => string {
   let pem = files.certificate('root');
   const forget = files.onCertificates(() => (pem = files.certificate('root')));
   scope.addEventListener('abort', forget, { once: true });
@@ -97,7 +114,7 @@ function rootOf(files: NodeFiles, scope: AbortSignal): () => string {
  * Returns the trusted root certificates of both the cluster state and the node's file. Either may be outdated: the file until the node
  * is sent the new roots, and a new manager's state until it has caught up with the log.
  */
-function rootsOf(view: View, fromFile: string): string {
+function trustedRoots(view: View, fromFile: string): string {
   const cluster = view.cluster();
   const fromState = cluster === undefined ? fromFile : trustedRootsPem(cluster);
   return fromState === fromFile ? fromFile : `${fromState}\n${fromFile}`;

@@ -1,5 +1,15 @@
+/**
+ * The HTTPS client of a manager's join listener. A node obtains its certificate (a *grant*) there in one of three ways:
+ *
+ * - `joinThrough`: a new node presents a join token.
+ * - `rejoinThrough`: a node whose certificate has expired presents a join token, and proves that it has its old key.
+ * - `renewThrough`: a node presents its current certificate.
+ *
+ * The first two do not trust the manager yet. They verify it with the digest of the root certificate, which is part of the token.
+ */
 import type { KeyObject } from 'node:crypto';
-import { Agent, request } from 'node:https';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { Agent, request, type RequestOptions } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import type { Issued, JoinBody } from '../../actors/node/membership/certificate/issued.ts';
 import { readAtMost } from '../../domain/common/read-at-most.ts';
@@ -138,18 +148,11 @@ function rootOf(response: unknown): string {
 /** Validates the certificate that a manager issued. The manager is trusted by now, but a node must not store an unusable certificate. */
 function grantFrom(response: unknown): Issued {
   const { managers, ...fields } = plainFields(response) ?? {};
-  const [certificate, roots, clusterId] = [
-    String(fields['certificate']),
-    String(fields['roots']),
-    String(fields['clusterId']),
-  ];
-  const verified = verifyNodeCertificate(
-    certificate,
-    roots,
-    clusterId,
-    // the clocks of the two may differ; certificates are backdated by an hour
-    Date.now(),
-  );
+  const certificate = String(fields['certificate']);
+  const roots = String(fields['roots']);
+  const clusterId = String(fields['clusterId']);
+  // This node's clock may differ from the manager's. Certificates are backdated by an hour to allow for that.
+  const verified = verifyNodeCertificate(certificate, roots, clusterId, Date.now());
   if (!verified.ok)
     throw daemonFault(
       'Unknown',
@@ -186,9 +189,8 @@ export async function exchange(addr: string, options: Exchange): Promise<unknown
 
 /** Sends one request to a manager's join listener. Rejects with its `Fault`, or with `Unavailable` if it does not respond. */
 export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> {
-  const { path, root, body, identity, signal, limitMs } = options;
-  const { bytesMax = limits.joinBodyBytesMax } = options;
-  const { hostname, port } = new URL(`https://${addr}`);
+  const { body, bytesMax = limits.joinBodyBytesMax } = options;
+  const url = new URL(`https://${addr}`);
   return new Promise((resolve, reject) => {
     const fail = (error: Error): void =>
       reject(
@@ -196,39 +198,49 @@ export function exchangeBytes(addr: string, options: Exchange): Promise<Buffer> 
           ? error
           : daemonFault('Unavailable', `cannot reach manager ${addr}: ${error.message}`),
       );
-    const req = request(
-      {
-        host: hostname.replaceAll(/[[\]]/g, ''),
-        port: port === '' ? 443 : Number(port),
-        path,
-        method: body === undefined ? 'GET' : 'POST',
-        agent: new Agent({ keepAlive: false }),
-        servername: managerName,
-        ...(root === undefined ? { rejectUnauthorized: false } : { ca: root }),
-        ...(identity !== undefined && { cert: identity.cert, key: identity.key }),
-        headers: body === undefined ? {} : { 'content-type': 'application/json' },
-        signal: firstToEnd([signal, timeoutSignal(limitMs)]),
-      },
-      (res) => {
-        readAtMost(res, bytesMax, new Error('answer too large')).then(
-          (response) => (res.statusCode === 200 ? resolve(response) : fail(faultFrom(response))),
-          fail,
-        );
-      },
-    );
-    req.on('error', fail);
-    if (typeof body !== 'function') req.end(body);
-    else
-      req.on('socket', (socket) =>
-        socket.once('secureConnect', () => {
-          try {
-            req.end(body(socket as TLSSocket));
-          } catch (error) {
-            req.destroy(error as Error);
-          }
-        }),
+    const onResponse = (res: IncomingMessage): void => {
+      readAtMost(res, bytesMax, new Error('answer too large')).then(
+        (response) => (res.statusCode === 200 ? resolve(response) : fail(faultFrom(response))),
+        fail,
       );
+    };
+    const req = request(requestOptions(url, options), onResponse);
+    req.on('error', fail);
+    if (typeof body === 'function') sendAfterHandshake(req, body);
+    else req.end(body);
   });
+}
+
+function requestOptions({ hostname, port }: URL, options: Exchange): RequestOptions {
+  const { path, root, body, identity, signal, limitMs } = options;
+  const serverTrust = root === undefined ? { rejectUnauthorized: false } : { ca: root };
+  const clientCertificate =
+    identity === undefined ? {} : { cert: identity.cert, key: identity.key };
+  return {
+    host: hostname.replaceAll(/[[\]]/g, ''),
+    port: port === '' ? 443 : Number(port),
+    path,
+    method: body === undefined ? 'GET' : 'POST',
+    agent: new Agent({ keepAlive: false }),
+    servername: managerName,
+    ...serverTrust,
+    ...clientCertificate,
+    headers: body === undefined ? {} : { 'content-type': 'application/json' },
+    signal: firstToEnd([signal, timeoutSignal(limitMs)]),
+  };
+}
+
+/** Sends a body that depends on the TLS connection, such as a proof that is valid only on this connection. */
+function sendAfterHandshake(req: ClientRequest, makeBody: (socket: TLSSocket) => string): void {
+  req.on('socket', (socket) =>
+    socket.once('secureConnect', () => {
+      try {
+        req.end(makeBody(socket as TLSSocket));
+      } catch (error) {
+        req.destroy(error as Error);
+      }
+    }),
+  );
 }
 
 function faultFrom(response: Buffer): Error {

@@ -1,3 +1,12 @@
+/**
+ * The files in a node's state directory:
+ *
+ * - node.json: the node's identity. The node is in a swarm if this file exists.
+ * - certificates/: its certificate, its private key and the trusted roots. renewal.json exists while they are being replaced.
+ * - managers.json, epoch.json: the managers that it knows, and the newest leader term that it has obeyed.
+ * - ports.json, wireguard.key: its published ports and its tunnel keys.
+ * - Only on managers (`managerFiles`): the keys of the state log, the other log servers (*peers*), and the log's data.
+ */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import writeFileAtomic from 'write-file-atomic';
@@ -75,16 +84,18 @@ export interface Certificates {
  */
 export class NodeFiles implements NodeDisk, AgentFiles {
   readonly #dir: string;
-  readonly #onCertificates = new Set<() => void>();
-  readonly #onPeers = new Set<() => void>();
+  readonly #certificateListeners = new Set<() => void>();
+  readonly #peerListeners = new Set<() => void>();
   /** The unlock key that encrypts the keys on the disk, as far as this process knows; undefined: none. */
   #unlockKey: Buffer | undefined;
   /** The version of the cluster object from which the current autolock setting came. */
   #lockVersion = 0;
   /** Autolock was just turned on, so the next `writeKeys` must also generate a key for renewing the certificate. */
-  #isLockNew = false;
+  #needsFreshKey = false;
   /** The manager's keys, if rewriting them after an autolock change has failed. The next call of `lock` retries. */
-  #unwritten: ManagerKeys | undefined;
+  #unsavedKeys: ManagerKeys | undefined;
+  /** The term that was last passed to `terms.save`, which may not be on the disk yet. `wipe` clears it. */
+  #latestTerm: LeaderTerm | undefined;
   readonly tunnelKeys: TunnelKeyFile;
 
   constructor(stateDir: string) {
@@ -107,29 +118,34 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   identity(): NodeIdentity | undefined {
     return this.#read<NodeIdentity>('node.json');
   }
+
   /** Returns the manager's keys, or undefined if there are none yet. Throws while they are locked. */
   keys(): ManagerKeys | undefined {
-    if (this.#unwritten !== undefined) return this.#unwritten;
+    if (this.#unsavedKeys !== undefined) return this.#unsavedKeys;
     const stored = this.#read<StoredKeys>('keys.json');
     if (stored === undefined || !isWrapped(stored)) return stored;
     if (this.#unlockKey === undefined) throw new Error(`${this.path('keys.json')} is locked`);
     return unwrapKeys(stored.locked, this.#unlockKey);
   }
+
   /** Returns the manager's keys. Throws if there are none, or while they are locked. */
   mustKeys(): ManagerKeys {
     const keys = this.keys();
     if (keys === undefined) throw new Error(`${this.path('keys.json')} is missing`);
     return keys;
   }
+
   certificate(name: 'node' | 'key' | 'root'): string {
     return name === 'key'
       ? this.#openKey(this.certificates.key())
       : readFileSync(this.certificates[name](), 'utf8');
   }
+
   certifiedRole(): NodeRole | undefined {
     const { role } = readCertificate(this.certificate('node'));
     return role === 'client' ? undefined : role;
   }
+
   /** Returns the TLS info for the node's description: its trusted roots and its certificate's issuer. */
   tls(): NodeTls {
     const info = nodeTlsInfo(this.certificate('node'), this.certificate('root'));
@@ -139,11 +155,13 @@ export class NodeFiles implements NodeDisk, AgentFiles {
       issuerPublicKey: info.CertIssuerPublicKey,
     };
   }
+
   /** Returns the key of the renewal in progress, or undefined if there is none. */
   pendingKey(): string | undefined {
     const file = this.certificates.pendingKey();
     return existsSync(file) ? this.#openKey(file) : undefined;
   }
+
   /**
    * Returns the private key for renewing the certificate. If there is none yet, it generates a key and writes it to disk.
    * Retries reuse that key, because the request of any attempt may get certified, and managers must know the certified key.
@@ -156,12 +174,14 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   locks(): boolean {
     return this.#unlockKey !== undefined;
   }
+
   /** Reports whether the keys are still locked, so that none of this manager's state can be read before `unlock`. */
   isLocked(): boolean {
-    if (this.#unwritten !== undefined) return false;
+    if (this.#unsavedKeys !== undefined) return false;
     const stored = this.#read<StoredKeys>('keys.json');
     return stored !== undefined && isWrapped(stored) && this.#unlockKey === undefined;
   }
+
   /** Unlocks the manager's keys, and seals any private key that is still in the clear. Returns false if the unlock key is wrong. */
   unlock(key: Buffer): boolean {
     const stored = this.#read<StoredKeys>('keys.json');
@@ -177,6 +197,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#sealPrivateKeys();
     return true;
   }
+
   /**
    * Applies the cluster's autolock setting to the manager's keys on disk. `key` is the unlock key, or undefined to store the keys in
    * the clear. `version` is the version of the cluster object that has this setting. Returns whether anything changed.
@@ -188,21 +209,28 @@ export class NodeFiles implements NodeDisk, AgentFiles {
    */
   lock(key: Buffer | undefined, version: number): boolean {
     const stored = this.#read<StoredKeys>('keys.json');
-    if (version <= Math.max(this.#lockVersion, stored?.version ?? 0)) return this.#writeUnwritten();
-    const isSame = key === undefined ? this.#unlockKey === key : this.#unlockKey?.equals(key);
-    if (isSame === true) return false;
+    const appliedVersion = Math.max(this.#lockVersion, stored?.version ?? 0);
+    if (version <= appliedVersion) return this.#saveUnsavedKeys();
+    if (this.#isCurrentUnlockKey(key)) return false;
     const keys = this.keys();
-    this.#isLockNew = this.#unlockKey === undefined;
+    this.#needsFreshKey = this.#unlockKey === undefined;
     this.#unlockKey = key;
     this.#lockVersion = version;
-    this.#unwritten = keys;
-    this.#writeUnwritten();
+    this.#unsavedKeys = keys;
+    this.#saveUnsavedKeys();
     return true;
   }
-  #writeUnwritten(): boolean {
-    if (this.#unwritten === undefined) return false;
-    this.writeKeys(this.#unwritten);
-    this.#unwritten = undefined;
+
+  #isCurrentUnlockKey(key: Buffer | undefined): boolean {
+    if (key === undefined) return this.#unlockKey === undefined;
+    return this.#unlockKey?.equals(key) === true;
+  }
+
+  /** Writes the keys that an autolock change has left unsaved. Returns whether there were any. */
+  #saveUnsavedKeys(): boolean {
+    if (this.#unsavedKeys === undefined) return false;
+    this.writeKeys(this.#unsavedKeys);
+    this.#unsavedKeys = undefined;
     return true;
   }
 
@@ -211,6 +239,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     if (!existsSync(this.path('node.json'))) this.#write('ports.json', []);
     this.#write('node.json', identity);
   }
+
   /**
    * Records the feature level for `state_obstacle` in deploy/lib.sh, which cannot decrypt the state. Earlier installers read this file,
    * so its fields must stay.
@@ -218,26 +247,31 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   writeLevel(featureLevel: number): void {
     this.#write('level.json', { featureLevel, version: ownVersion });
   }
+
   /** Returns the managers that a worker knows. They are persisted across restarts. */
   managers(): readonly ManagerAddress[] {
     return this.#read<{ managers: readonly ManagerAddress[] }>('managers.json')?.managers ?? [];
   }
+
   /** Saves the managers if they have changed. Every session resends them, and a write to a slow disk would block the heartbeats. */
   writeManagers(managers: readonly ManagerAddress[]): void {
     const file = this.path('managers.json');
     if (existsSync(file) && readFileSync(file, 'utf8') === jsonText({ managers })) return;
     this.#write('managers.json', { managers });
   }
+
   /** Returns the managers whose servers may be in the log's cluster, including this one. */
   peers(): readonly RoutePeer[] {
     return this.#read<{ peers: readonly RoutePeer[] }>('peers.json')?.peers ?? [];
   }
+
   /** Saves the peers and notifies the listeners, unless they are unchanged. */
   writePeers(peers: readonly RoutePeer[]): void {
     if (JSON.stringify(peers) === JSON.stringify(this.peers())) return;
     this.#write('peers.json', { peers });
-    for (const listener of this.#onPeers) listener();
+    for (const listener of this.#peerListeners) listener();
   }
+
   /** Pins an additional key for a peer's server, until the peers are next replaced. Returns whether the key was added. */
   acceptKey(nodeId: string, pin: string): boolean {
     const peers = this.peers();
@@ -247,15 +281,17 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.writePeers(peers.map((one) => (one === peer ? { ...peer, pins } : one)));
     return true;
   }
+
   onPeers(listener: () => void): () => void {
-    this.#onPeers.add(listener);
-    return () => this.#onPeers.delete(listener);
+    this.#peerListeners.add(listener);
+    return () => this.#peerListeners.delete(listener);
   }
+
   /** Writes the manager's keys, locked if there is an unlock key. Then it seals or unseals the certificate's and the tunnel's keys. */
   writeKeys(keys: ManagerKeys): void {
     // Generate the renewal key before writing the lock, so that a crash in between repeats both steps.
-    if (this.#isLockNew) this.#generatePendingKey(keys.dataKey);
-    this.#isLockNew = false;
+    if (this.#needsFreshKey) this.#generatePendingKey(keys.dataKey);
+    this.#needsFreshKey = false;
     const before = this.#read<StoredKeys>('keys.json')?.version ?? 0;
     const version = Math.max(this.#lockVersion, before);
     const stored: StoredKeys =
@@ -265,6 +301,7 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.#write('keys.json', stored);
     this.#sealPrivateKeys();
   }
+
   /**
    * Replaces the private key, the certificate and the roots. Three files cannot be replaced atomically, so all three texts are first
    * written to renewal.json. After a crash, `recover` finishes the replacement from that file.
@@ -273,39 +310,46 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     const stored = { ...pems, key: this.#storedKey(pems.key) };
     this.#write('renewal.json', stored);
     this.#placeCertificates(stored);
-    for (const listener of this.#onCertificates) listener();
+    for (const listener of this.#certificateListeners) listener();
   }
+
   /** Stores what a manager has granted to this joining node: its certificate, the trusted roots and the managers' addresses. */
   enter({ grant, key }: Joined): void {
     this.prepare();
     this.writeCertificates({ node: grant.certificate, key, root: grant.roots });
     this.writeManagers(grant.managers);
   }
+
   /** Replaces the trusted roots. */
   writeRoots(pem: string): void {
     if (pem === this.certificate('root')) return;
     writeFileAtomic.sync(this.certificates.root(), pem, { mode: 0o644 });
-    for (const listener of this.#onCertificates) listener();
+    for (const listener of this.#certificateListeners) listener();
   }
+
   /** Completes a `writeCertificates` that a crash has interrupted. */
   recover(): void {
     const pems = this.#read<Certificates>('renewal.json');
     if (pems !== undefined) this.#placeCertificates(pems);
   }
+
   /** Registers a listener for changes of the certificates, and returns a function that removes it. */
   onCertificates(listener: () => void): () => void {
-    this.#onCertificates.add(listener);
-    return () => this.#onCertificates.delete(listener);
+    this.#certificateListeners.add(listener);
+    return () => this.#certificateListeners.delete(listener);
   }
 
+  /** Reads a private key, and decrypts it if it is sealed. */
   #openKey(file: string): string {
     const pem = readFileSync(file, 'utf8');
     return isSealedPem(pem) ? openKeyPem(pem, this.mustKeys().dataKey) : pem;
   }
+
   /** Returns a private key as it is stored: encrypted with the data key under autolock, otherwise unchanged. */
   #storedKey(pem: string, dataKey = this.#unlockKey && this.keys()?.dataKey): string {
     return dataKey === undefined ? pem : sealKeyPem(pem, dataKey);
   }
+
   #generatePendingKey(dataKey?: string): string {
     const key = privateKeyToPem(generateKeys().privateKey);
     this.#mkdir(this.path('certificates'));
@@ -313,12 +357,14 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     writeFileAtomic.sync(file, this.#storedKey(key, dataKey), { mode: 0o600 });
     return key;
   }
+
   /** Encrypts ("seals") or decrypts the private keys on disk, so that they match the current autolock setting. */
   #sealPrivateKeys(): void {
     for (const file of [this.certificates.key(), this.certificates.pendingKey()]) {
       if (!existsSync(file)) continue;
       const isSealed = isSealedPem(readFileSync(file, 'utf8'));
-      if (isSealed === (this.#unlockKey !== undefined)) continue;
+      const shouldBeSealed = this.#unlockKey !== undefined;
+      if (isSealed === shouldBeSealed) continue;
       writeFileAtomic.sync(file, this.#storedKey(this.#openKey(file)), { mode: 0o600 });
     }
     this.tunnelKeys.setLocked(this.locks());
@@ -336,15 +382,14 @@ export class NodeFiles implements NodeDisk, AgentFiles {
   /** Stores the newest leader term (a log generation and an election epoch) that the agent has obeyed. The agent ignores older terms. */
   readonly terms = {
     load: (): LeaderTerm =>
-      this.#term ?? this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
+      this.#latestTerm ?? this.#read<LeaderTerm>('epoch.json') ?? { generation: 0, epoch: 0 },
     save: async (term: LeaderTerm): Promise<void> => {
-      this.#term = term;
+      this.#latestTerm = term;
       await writeFileAtomic(this.path('epoch.json'), jsonText(term), { mode: 0o600 });
       // the node has left meanwhile, and must obey the leaders of its next swarm
-      if (this.#term === undefined) rmSync(this.path('epoch.json'), { force: true });
+      if (this.#latestTerm === undefined) rmSync(this.path('epoch.json'), { force: true });
     },
   };
-  #term: LeaderTerm | undefined;
 
   /** Makes the state directory. */
   prepare(): void {
@@ -366,8 +411,8 @@ export class NodeFiles implements NodeDisk, AgentFiles {
       rmSync(this.path(name), { recursive: true, force: true });
     this.#unlockKey = undefined;
     this.#lockVersion = 0;
-    this.#unwritten = undefined;
-    this.#term = undefined;
+    this.#unsavedKeys = undefined;
+    this.#latestTerm = undefined;
   }
 
   /** Removes a demoted manager's files; the node stays in the swarm. Workers have no autolock, so the private keys are decrypted. */
@@ -376,14 +421,14 @@ export class NodeFiles implements NodeDisk, AgentFiles {
     this.tunnelKeys.setLocked(false);
     this.#unlockKey = undefined;
     this.#lockVersion = 0;
-    this.#unwritten = undefined;
+    this.#unsavedKeys = undefined;
     writeFileAtomic.sync(this.certificates.key(), key, { mode: 0o600 });
     rmSync(this.certificates.pendingKey(), { force: true });
     // The history of this server's starts, which detects a rolled-back disk, is the only manager file that outlives a demotion.
     const starts = this.#formerStarts();
-    for (const name of managerFiles)
-      if (name !== startsFile || starts === undefined)
-        rmSync(this.path(name), { recursive: true, force: true });
+    const obsoleteFiles =
+      starts === undefined ? managerFiles : managerFiles.filter((name) => name !== startsFile);
+    for (const name of obsoleteFiles) rmSync(this.path(name), { recursive: true, force: true });
     if (starts !== undefined) this.#write(startsFile, startFileAfterDemotion(starts));
   }
 

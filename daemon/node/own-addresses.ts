@@ -1,3 +1,7 @@
+/**
+ * Chooses the addresses on which a node listens and which it advertises to other nodes. `ownAddresses` does so when the node enters a
+ * swarm. `movedAddresses` chooses again if the machine later loses the advertised address, for example to a new DHCP lease.
+ */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIP, isIPv6 } from 'node:net';
@@ -110,15 +114,8 @@ export async function movedAddresses(
   const returnedIndex = earlier.findIndex((host) => isLocal(host, interfaces));
   const hasReturned = returnedIndex !== -1;
   if (!hasReturned && isLocal(advertiseHost, interfaces)) return undefined;
-  const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined => {
-    try {
-      const { host } = resolveAdvertise(specified, advertisePort, interfaces, subnets);
-      return isLocal(host, interfaces) ? host : undefined;
-    } catch {
-      // There is no such address, or more than one.
-      return undefined;
-    }
-  };
+  const hostAt = (specified: string, subnets: readonly string[] = []): string | undefined =>
+    localHostFor(specified, advertisePort, interfaces, subnets);
   const names = [advertiseAddr, named].filter((name) => name !== '');
   // Only the engine knows its subnets. If it does not respond, give up for now: the caller repeats this check.
   const onlyAddress = (): Promise<string | undefined> =>
@@ -132,19 +129,37 @@ export async function movedAddresses(
   else host = names.flatMap((name) => hostAt(name) ?? [])[0];
   if (host === undefined) return undefined;
   const port = listenAddr.slice(listenAddr.lastIndexOf(':') + 1);
-  const oldHostListenAddr = joinHostPort({ host: advertiseHost, port });
+  // A node that listened only on its advertised address must listen on the new one.
+  const listensOnOldHost = listenAddr === joinHostPort({ host: advertiseHost, port });
+  // The list has the oldest address first. Returning to one forgets it and all later ones.
+  const advertisedBefore = hasReturned
+    ? earlier.slice(0, returnedIndex)
+    : [...earlier, advertiseHost].slice(-previousAddressesMax);
   return {
-    listenAddr: listenAddr === oldHostListenAddr ? joinHostPort({ host, port }) : listenAddr,
+    listenAddr: listensOnOldHost ? joinHostPort({ host, port }) : listenAddr,
     advertiseHost: host,
     advertisePort,
     advertisesOwn,
     ...(named !== '' && { advertiseNamed: named }),
-    // The list has the oldest address first. Returning to one forgets it and all later ones.
-    advertisedBefore: hasReturned
-      ? earlier.slice(0, returnedIndex)
-      : [...earlier, advertiseHost].slice(-previousAddressesMax),
+    advertisedBefore,
     ...(dataAddr !== undefined && { dataAddr }),
   };
+}
+
+/** Resolves an address or interface name like `resolveAdvertise`. Returns undefined unless the result is an address of this machine. */
+function localHostFor(
+  specified: string,
+  port: string,
+  interfaces: Interfaces,
+  engineSubnets: readonly string[],
+): string | undefined {
+  try {
+    const { host } = resolveAdvertise(specified, port, interfaces, engineSubnets);
+    return isLocal(host, interfaces) ? host : undefined;
+  } catch {
+    // There is no such address, or more than one.
+    return undefined;
+  }
 }
 
 /**

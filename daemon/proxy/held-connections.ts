@@ -2,15 +2,19 @@
 import { runIn } from './run-in.ts';
 
 /** Returns rules that drop the backends' connection refusals (resets with sequence number 0), so that the kernel keeps retrying. */
-const rulesFor = (backends: readonly string[]): string => `
+function rulesFor(backends: readonly string[]): string {
+  const addressesAndPorts = backends.map((one) => one.replace(':', ' . ')).join(', ');
+  const dropRefusals = `tcp flags & rst != 0 tcp sequence 0 ip saddr . tcp sport { ${addressesAndPorts} } drop`;
+  return `
 table ip held
 flush table ip held
 table ip held {
   chain refusals {
     type filter hook input priority filter; policy accept;
-    ${backends.length > 0 ? `tcp flags & rst != 0 tcp sequence 0 ip saddr . tcp sport { ${backends.map((one) => one.replace(':', ' . ')).join(', ')} } drop` : ''}
+    ${backends.length > 0 ? dropRefusals : ''}
   }
 }`;
+}
 
 /** Makes connection attempts to these backends (`ADDRESS:PORT`) wait instead of failing. The list replaces that of the last call. */
 export async function holdConnectionsIn(

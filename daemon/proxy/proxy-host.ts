@@ -41,6 +41,7 @@ export class TraefikHost implements ProxyHost {
   readonly #heldBackendsByTask = new Map<string, readonly string[]>();
   /** The URLs of the backends whose protocol was verified. */
   readonly #verifiedUrls = new Set<string>();
+  /** The ACME challenge responder, from `listen` until `close`. `key` names the address and the account that it was started for. */
   #responder:
     | { readonly key: string; readonly server: Server; readonly ready: Promise<unknown> }
     | undefined;
@@ -61,19 +62,26 @@ export class TraefikHost implements ProxyHost {
 
   /** Writes a new version of the configuration for each proxy task, and updates the backend lists and the tasks' hold rules. */
   async write(taskIds: readonly string[], { sites, front, gateway }: ProxyConfig): Promise<void> {
-    const backends = new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn)));
-    for (const one of this.#backends) if (!backends.has(one)) this.#formerBackends.add(one);
-    this.#backends = backends;
-    for (const url of this.#verifiedUrls)
-      if (!backends.has(url.replace(/^.*\//m, ''))) this.#verifiedUrls.delete(url);
-    const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, ++this.#version);
+    this.#replaceBackends(new Set(sites.flatMap(({ routes }) => routes.flatMap(tasksIn))));
+    this.#version += 1;
+    const text = traefikConfig(sites, front, `${gateway}:${challengePort}`, this.#version);
     this.#awaitedBackends = awaitedBackends(sites);
     for (const id of this.#heldBackendsByTask.keys())
       if (!taskIds.includes(id)) this.#heldBackendsByTask.delete(id);
     for (const id of taskIds) {
       // The routes must be written even if the engine is unreachable. The next check retries the hold rules.
       await this.#updateHoldRules(id).catch(() => undefined);
-      await replaceIn(this.#dirOf(id), text).catch(ifMissing(undefined));
+      await writeConfigFile(this.#dirOf(id), text).catch(ifMissing(undefined));
+    }
+  }
+
+  /** Sets the current backends. Those that are gone become former backends, and their protocol no longer counts as verified. */
+  #replaceBackends(backends: ReadonlySet<string>): void {
+    for (const one of this.#backends) if (!backends.has(one)) this.#formerBackends.add(one);
+    this.#backends = backends;
+    for (const url of this.#verifiedUrls) {
+      const backend = url.replace(/^.*\//m, '');
+      if (!backends.has(backend)) this.#verifiedUrls.delete(url);
     }
   }
 
@@ -112,8 +120,8 @@ export class TraefikHost implements ProxyHost {
     await this.#updateHoldRules(taskId);
     const namespace = await this.#namespaceOf(taskId);
     if (namespace === undefined) return [];
-    return untilDone(scope, (own) =>
-      new SiteProbe(dialerIn(namespace, own), this.#verifiedUrls).check(sites, version),
+    return untilDone(scope, (stepScope) =>
+      new SiteProbe(dialerIn(namespace, stepScope), this.#verifiedUrls).check(sites, version),
     );
   }
 
@@ -126,7 +134,7 @@ export class TraefikHost implements ProxyHost {
     const tasks = [...peers].filter(
       (one) => this.#backends.has(one) || this.#formerBackends.has(one),
     );
-    return untilDone(scope, (own) => cutSilent(namespace, tasks, own));
+    return untilDone(scope, (stepScope) => cutSilent(namespace, tasks, stepScope));
   }
 
   routed(task: Task): RoutedTask {
@@ -143,7 +151,7 @@ export class TraefikHost implements ProxyHost {
   }
 }
 
-async function replaceIn(dir: string, text: string): Promise<void> {
+async function writeConfigFile(dir: string, text: string): Promise<void> {
   const { uid, gid } = await stat(dir);
   await writeFileAtomic(join(dir, proxyFiles.name), text, {
     mode: 0o600,

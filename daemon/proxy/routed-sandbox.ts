@@ -21,12 +21,17 @@ const trial = { afterSamples: 10, everySamples: 5, portsMax: 4, limitMs: 500 } a
 
 const rulesText = (forwards: readonly string[]): string => forwardsTable('listeners', forwards);
 
-/** The network namespace of a task that the HTTPS proxy routes to. It forwards connections to listeners that bind a single address. */
+/**
+ * The network namespace of a task that the HTTPS proxy routes to. It reports which of the task's ports the proxy can reach. If the
+ * application listens only on another address than the one that the proxy connects to, nftables rules forward the connections there.
+ */
 export class RoutedSandbox implements RoutedTask {
   readonly #engineSocket: string;
   readonly #task: Task;
   readonly #namespace: TaskNamespace;
+  /** The forwarding rules that are installed in the namespace. */
   #rules = rulesText([]);
+  /** How many samples have been taken. */
   #samples = 0;
   /** The ports that accepted a trial connection although the kernel lists no listener for them. */
   #unlisted: readonly TcpListener[] = [];
@@ -39,7 +44,7 @@ export class RoutedSandbox implements RoutedTask {
 
   /** Returns the task's listening ports. It also updates the nftables forwarding rules in the task's namespace. */
   sockets(): Promise<TaskSockets | undefined> {
-    return this.#namespace.inside((sandbox) => this.#readIn(sandbox));
+    return this.#namespace.inside((sandbox) => this.#takeSample(sandbox));
   }
 
   connections(proxies: readonly string[]): Promise<readonly Connection[] | undefined> {
@@ -51,7 +56,7 @@ export class RoutedSandbox implements RoutedTask {
   }
 
   /** Takes one sample: updates the forwarding rules, and returns the ports that the proxy can and cannot reach. */
-  async #readIn({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
+  async #takeSample({ namespace, exposed }: Sandbox): Promise<TaskSockets> {
     const { serviceLabels: labels } = this.#task;
     // Installs the rules that mark WebSocket connections. If the kernel refuses them, a WebSocket is treated like an event stream.
     if (this.#samples === 0) await noteUpgrades(namespace).catch(() => undefined);
@@ -62,21 +67,24 @@ export class RoutedSandbox implements RoutedTask {
     const wanted = [...new Set([...routed, ...exposedIn(labels), ...exposed])];
     const address = proxyAddressOf(this.#task) ?? '';
     const { open, forwards } = reachOf(listed, address, wanted);
-    if (rulesText(forwards) !== this.#rules) {
-      await runIn(namespace, ['nft', '-f', '-'], rulesText(forwards));
-      this.#rules = rulesText(forwards);
+    const rules = rulesText(forwards);
+    if (rules !== this.#rules) {
+      await runIn(namespace, ['nft', '-f', '-'], rules);
+      this.#rules = rules;
     }
     // A new task first gets time to start listening. A task whose ports were reported before does not need that time.
     const mayTryUnlisted = this.#task.sockets !== undefined || this.#samples >= trial.afterSamples;
-    if (this.#samples++ % trial.everySamples === 0 && mayTryUnlisted)
-      this.#unlisted = await this.#accepting(wanted.filter((port) => !open.includes(port)));
+    const isTrialDue = this.#samples % trial.everySamples === 0;
+    this.#samples += 1;
+    if (isTrialDue && mayTryUnlisted)
+      this.#unlisted = await this.#tryPorts(wanted.filter((port) => !open.includes(port)));
     const reach = reachOf([...listed, ...this.#unlisted], address, wanted);
     const reportedExposed = exposed.slice(0, limits.taskSocketsMax);
     return { open: reach.open, unreachable: reach.unreachable, exposed: reportedExposed };
   }
 
   /** Connects to the first few of these ports, and returns a listener for each one that accepts. */
-  async #accepting(ports: readonly number[]): Promise<readonly TcpListener[]> {
+  async #tryPorts(ports: readonly number[]): Promise<readonly TcpListener[]> {
     const tries = ports.slice(0, trial.portsMax).map(async (port) => {
       const signal = timeoutSignal(trial.limitMs);
       const socket = await connectToTask(this.#engineSocket, this.#task.id, port, signal).catch(
