@@ -65,15 +65,16 @@ function countsOf(state: State): string {
   const { nodes, ready, wanted, running, services } = totalsOf(state);
   const ofNodes = `${formatNumber(ready)} of ${many(nodes, 'node')} ready`;
   if (services === 0) return ofNodes;
+  const ofTasks = `${formatNumber(running)} of ${many(wanted, 'task')} running`;
+  return `${ofNodes}, ${ofTasks}${updatesSentence(state)}`;
+}
+
+/** Returns a sentence on the services that are being updated, to be appended to the counts, or '' if there are none. */
+function updatesSentence(state: State): string {
   const updating = state.services.filter((service) => service !== null && isUpdating(service));
-  const [first] = updating;
-  const updateText =
-    updating.length > 1
-      ? `. ${updating.length} services are being updated`
-      : first
-        ? `. ${distinctName(state, first)} is being updated`
-        : '';
-  return `${ofNodes}, ${formatNumber(running)} of ${many(wanted, 'task')} running${updateText}`;
+  if (updating.length > 1) return `. ${updating.length} services are being updated`;
+  const [service] = updating;
+  return service ? `. ${distinctName(state, service)} is being updated` : '';
 }
 
 function leaderless({ nodes }: State): Verdict {

@@ -22,10 +22,11 @@ export interface Step {
 type ServiceVerb = 'scale' | 'image' | 'rollback' | 'restart';
 const serviceVerbs: readonly string[] = ['scale', 'image', 'rollback', 'restart'];
 const availabilities = { drain: 'drain', pause: 'pause', activate: 'active' } as const;
+const allVerbs = [...serviceVerbs, ...Object.keys(availabilities), 'rebalance', 'release-rollback'];
 /** The name of an image, without spaces and quotes. */
 const imageForm = /^[\w][\w.\-/:@]{0,499}$/;
 
-const id = (value: unknown): string => {
+const parseId = (value: unknown): string => {
   if (typeof value === 'string' && /^\w{1,64}$/.test(value)) return value;
   throw new HttpError(400, 'the ID is missing or malformed');
 };
@@ -47,22 +48,29 @@ export function actionFrom(body: Readonly<Record<string, unknown>>): Action {
     return { do: verb, stack, ...versionField };
   }
   if (typeof verb === 'string' && Object.hasOwn(availabilities, verb))
-    return { do: verb as keyof typeof availabilities, node: id(body['node']), ...versionField };
+    return {
+      do: verb as keyof typeof availabilities,
+      node: parseId(body['node']),
+      ...versionField,
+    };
   if (typeof verb !== 'string' || !serviceVerbs.includes(verb))
-    throw new HttpError(
-      400,
-      `unknown action; valid: ${[...serviceVerbs, ...Object.keys(availabilities), 'rebalance', 'release-rollback'].join(', ')}`,
-    );
-  const common = { do: verb as ServiceVerb, service: id(body['service']), ...versionField };
-  if (verb === 'scale') {
-    if (!Number.isSafeInteger(replicas) || Number(replicas) < 0)
-      throw new HttpError(400, '"replicas" must be a whole number');
-    return { ...common, replicas: Number(replicas) };
-  }
-  if (verb !== 'image') return common;
-  if (typeof image !== 'string' || !imageForm.test(image))
+    throw new HttpError(400, `unknown action; valid: ${allVerbs.join(', ')}`);
+  const target = { do: verb as ServiceVerb, service: parseId(body['service']), ...versionField };
+  if (verb === 'scale') return { ...target, replicas: parseReplicas(replicas) };
+  if (verb === 'image') return { ...target, image: parseImage(image) };
+  return target;
+}
+
+function parseReplicas(value: unknown): number {
+  if (!Number.isSafeInteger(value) || Number(value) < 0)
+    throw new HttpError(400, '"replicas" must be a whole number');
+  return Number(value);
+}
+
+function parseImage(value: unknown): string {
+  if (typeof value !== 'string' || !imageForm.test(value))
     throw new HttpError(400, '"image" must be the name of an image');
-  return { ...common, image };
+  return value;
 }
 
 /** Returns the request that sets a node's availability. */
@@ -70,8 +78,9 @@ export function nodeStep(node: DockerNode, verb: keyof typeof availabilities): S
   const spec = { ...node.Spec, Availability: availabilities[verb] };
   const version = node.Version.Index;
   const hostname = node.Description?.Hostname ?? '';
-  // users paste it into a shell, and a hostname may contain anything
-  const name = /^[\w.-]+$/.test(hostname) && !hostname.startsWith('-') ? hostname : node.ID;
+  // Users paste the command into a shell, and a hostname may contain anything. An unusual one is replaced by the node's ID.
+  const isPlainName = /^[\w.-]+$/.test(hostname) && !hostname.startsWith('-');
+  const name = isPlainName ? hostname : node.ID;
   return {
     path: `/nodes/${node.ID}/update?version=${version}`,
     body: spec,
@@ -93,9 +102,10 @@ export function serviceStep(
   const rollback = action.do === 'rollback' ? 'previous' : '';
   // The daemon treats the update like `docker service scale`, which may set the current replica count again.
   const byScaleCommand = action.do === 'scale';
-  const options = `${rollback && `&rollback=${rollback}`}${byScaleCommand ? '&natswarm-scale=1' : ''}`;
+  const rollbackQuery = rollback === '' ? '' : `&rollback=${rollback}`;
+  const scaleQuery = byScaleCommand ? '&natswarm-scale=1' : '';
   return {
-    path: `/services/${ID}/update?version=${version}&registryAuthFrom=spec${options}`,
+    path: `/services/${ID}/update?version=${version}&registryAuthFrom=spec${rollbackQuery}${scaleQuery}`,
     body,
     command: 'service.update',
     commandBody: {
@@ -127,7 +137,7 @@ function serviceChange(
     case 'image': {
       if (TaskTemplate.ContainerSpec === undefined)
         throw new HttpError(400, `${Name} is a plugin: it has no image`);
-      // the page shows the image without its digest, so the same name must not unpin it
+      // The page shows the image without its digest. If the user submits that same name, the pinned digest is kept.
       const { Image: current } = TaskTemplate.ContainerSpec;
       const isSame = shortImageName(image) === shortImageName(imageName(current));
       const ContainerSpec = { ...TaskTemplate.ContainerSpec, Image: isSame ? current : image };

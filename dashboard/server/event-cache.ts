@@ -44,32 +44,37 @@ export class EventCache {
    * @param since ms since 1970
    */
   async newest(since: number, only: string): Promise<Newest> {
-    const last = this.#resultsByFilter.get(only);
-    const next = this.#update(last, since, only);
+    const cached = this.#resultsByFilter.get(only);
+    const updated = this.#update(cached, since, only);
     // Deleting and setting again moves the entry to the end, so the first key is always the least recently used.
     this.#resultsByFilter.delete(only);
-    // only this caller receives a failure; the next one starts from the last result
+    // If the update fails, only this caller receives the error. The next caller starts from the previous result.
     this.#resultsByFilter.set(
       only,
-      next.catch(() => last),
+      updated.catch(() => cached),
     );
-    const [oldest] = this.#resultsByFilter.keys();
-    if (oldest !== undefined && this.#resultsByFilter.size > queriesMax)
-      this.#resultsByFilter.delete(oldest);
-    const { events, hasGap } = await next;
+    this.#evictLeastRecentlyUsed();
+    const { events, hasGap } = await updated;
     return { events: events.filter(({ time }) => Date.parse(time) >= since), hasGap };
   }
 
+  #evictLeastRecentlyUsed(): void {
+    const [oldest] = this.#resultsByFilter.keys();
+    if (oldest !== undefined && this.#resultsByFilter.size > queriesMax)
+      this.#resultsByFilter.delete(oldest);
+  }
+
+  /** Returns the cached result if it is fresh. Otherwise extends it with the daemon's newer events, or reads all events again. */
   async #update(
-    before: Promise<CachedResult | undefined> | undefined,
+    previous: Promise<CachedResult | undefined> | undefined,
     since: number,
     only: string,
   ): Promise<CachedResult> {
-    const last = await before;
+    const cached = await previous;
     // A cached result can be extended only if it reaches back at least as far as this request.
-    const coversSince = last !== undefined && last.since <= since;
-    if (coversSince && this.#now() - last.readAt < freshMs) return last;
-    const from = coversSince ? last : { since, events: [], next: undefined, hasGap: false };
+    const coversSince = cached !== undefined && cached.since <= since;
+    if (coversSince && this.#now() - cached.readAt < freshMs) return cached;
+    const from = coversSince ? cached : { since, events: [], next: undefined, hasGap: false };
     let { events, next, hasGap } = from;
     const pages = pastPages((path) => this.#daemon.get(path), { since, after: next, only });
     for await (const page of pages) {

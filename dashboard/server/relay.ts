@@ -24,7 +24,12 @@ const pausesMs = [1_000, 2_000, 5_000] as const;
 /** How long the stream continues without pages, ms: a page that is reloaded returns at once. */
 const lingerMs = 10_000;
 
-/** Forwards one stream of the daemon to any number of pages. Without pages there is no stream. */
+/**
+ * Forwards the daemon's stream of the swarm's state to any number of pages, and keeps a copy of the state for pages that open later.
+ *
+ * The first page starts the stream. If the stream fails, the pages receive a `Status` line, and the relay reconnects. `lingerMs` after
+ * the last page has closed, the stream stops, and the copy is dropped.
+ */
 export class Relay {
   readonly #ports: RelayPorts;
   readonly #pages = new Set<Page>();
@@ -35,7 +40,9 @@ export class Relay {
   #recent: RecentLines | undefined;
   /** Set while there is no connection. */
   #status: Status | undefined;
+  /** Ends the stream. It is set while the stream runs. */
   #scope: AbortController | undefined;
+  /** The timer that stops the stream after the last page has closed. */
   #linger: NodeJS.Timeout | undefined;
   #isClosed = false;
 
@@ -57,13 +64,8 @@ export class Relay {
    */
   open(page: Page, from?: Place): () => void {
     clearTimeout(this.#linger);
-    const missed = from && this.#recent?.after(from);
-    const known = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
-    // The page adds this to its clock, and the daemon accepts only whole milliseconds.
-    const ms = Math.round(performance.now() - this.#receivedAt);
-    const age = this.#state ? lineOf({ kind: 'age', ms }) : '';
-    const first = known + age + (this.#status ? lineOf(this.#status) : '');
-    if (first !== '') page.write(first);
+    const catchUp = this.#catchUpLines(from);
+    if (catchUp !== '') page.write(catchUp);
     this.#pages.add(page);
     if (this.#scope === undefined) {
       this.#scope = new AbortController();
@@ -82,6 +84,17 @@ export class Relay {
     this.#stop();
   }
 
+  /** Returns a page's first lines: the state or the changes that it has missed, their age, and the status if there is no connection. */
+  #catchUpLines(from: Place | undefined): string {
+    const missed = from && this.#recent?.after(from);
+    const state = missed ?? (this.#state ? lineOf(toWhole(this.#state)) : '');
+    // The page adds this to its clock, and the daemon accepts only whole milliseconds.
+    const ms = Math.round(performance.now() - this.#receivedAt);
+    const age = this.#state ? lineOf({ kind: 'age', ms }) : '';
+    const status = this.#status ? lineOf(this.#status) : '';
+    return state + age + status;
+  }
+
   #stop(): void {
     this.#scope?.abort();
     this.#scope = undefined;
@@ -96,7 +109,7 @@ export class Relay {
       try {
         for await (const line of daemon.watch(this.#state, scope)) {
           tries = 0;
-          this.#take(line);
+          this.#applyAndForward(line);
         }
         throw new Error('the daemon closed the connection');
       } catch (error) {
@@ -110,10 +123,10 @@ export class Relay {
   }
 
   /** Applies one line from the daemon, a full snapshot (`whole`) or changes, to the state, and forwards it to all pages. */
-  #take(received: string): void {
-    const all = JSON.parse(received) as Whole | Changes;
-    const line = this.#ports.hasLogs ? all : withoutErrors(all);
-    const text = line === all ? `${received}\n` : lineOf(line);
+  #applyAndForward(received: string): void {
+    const parsed = JSON.parse(received) as Whole | Changes;
+    const line = this.#ports.hasLogs ? parsed : withoutErrors(parsed);
+    const text = line === parsed ? `${received}\n` : lineOf(line);
     this.#status = undefined;
     this.#receivedAt = performance.now();
     if (line.kind === 'whole') {
@@ -134,14 +147,17 @@ export class Relay {
 const lineOf = (line: Line): string => `${JSON.stringify(line)}\n`;
 
 /** Blanks the reason of a service's or release's problem, because it may quote a task's error. */
-const withoutError = (row: ProblemRow): ProblemRow =>
-  row.services === undefined && row.kind !== 'release-failed' ? row : { ...row, why: '' };
+function withoutError(row: ProblemRow): ProblemRow {
+  const mayQuoteTask = row.services !== undefined || row.kind === 'release-failed';
+  return mayQuoteTask ? { ...row, why: '' } : row;
+}
 
-const withoutErrors = <T extends Whole | Changes>(line: T): T =>
-  line.troubles === undefined
-    ? line
-    : {
-        ...line,
-        troubles: line.troubles.map(withoutError),
-        ...(line.notices && { notices: line.notices.map(withoutError) }),
-      };
+/** Blanks such reasons in a line's problems (`troubles`) and notices. */
+function withoutErrors<T extends Whole | Changes>(line: T): T {
+  if (line.troubles === undefined) return line;
+  return {
+    ...line,
+    troubles: line.troubles.map(withoutError),
+    ...(line.notices && { notices: line.notices.map(withoutError) }),
+  };
+}

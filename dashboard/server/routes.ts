@@ -1,6 +1,12 @@
+/**
+ * The dashboard's JSON routes, which `model/protocol.ts` lists. Each queries the daemon's API and converts the response for the browser.
+ * `texts.hasLogs` is false with `--no-logs`. Error texts are then blanked, because they may quote the output of a task.
+ */
+
 import type { TreeOfNode } from '../../api/routes/tree.ts';
 import { filtered } from '../../domain/model/docker-api.ts';
 import { callOver } from '../../domain/interface/operations/http-call.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { actionFrom, assertPreviewed, nodeStep, type Step, serviceStep } from './actions.ts';
@@ -47,40 +53,32 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
       const [tasks, services, trees] = await Promise.all([
         tasksOf('node', node.ID),
         daemon.get<readonly DockerService[]>('/services'),
-        // unavailable if the node is down
+        // The node's actor tree is unavailable if the node is down.
         daemon.get<readonly TreeOfNode[]>(`/natswarm/tree/${id}`).catch(() => []),
       ]);
       const names = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
-      return nodeDetails(node, tasks, (of) => names.get(of) ?? of, trees[0], texts);
+      return nodeDetails(
+        node,
+        tasks,
+        (serviceId) => names.get(serviceId) ?? serviceId,
+        trees[0],
+        texts,
+      );
     },
     'networks/ID': async ({ id }) =>
       networkDetails(await daemon.get<DockerNetwork>(`/networks/${id}`)),
     domains: () => operationsOf(daemon)('proxy.list', {}),
-    releases: async () =>
-      (await operationsOf(daemon)('release.list', {})).map(({ Releases, ...stack }) => ({
-        ...stack,
-        Releases: Releases.map(({ Failure, ...release }) => ({
-          ...release,
-          // the errors of tasks may quote their output
-          Failure: Failure && {
-            ...Failure,
-            Services: Failure.Services.map(({ Name, Text }) => ({
-              Name,
-              Text: texts.hasLogs ? printableLine(Text) : '',
-            })),
-          },
-        })),
-      })),
+    releases: () => releaseHistories(daemon, texts),
     usage: ({ query }) => daemon.get(`/natswarm/usage?${query.toString()}`),
     volumes: () => operationsOf(daemon)('volume.list', {}),
-    files: async () =>
-      fileRows(
-        ...(await Promise.all([
-          daemon.get<readonly DockerFile[]>('/secrets'),
-          daemon.get<readonly DockerFile[]>('/configs'),
-          daemon.get<readonly DockerService[]>('/services'),
-        ])),
-      ),
+    files: async () => {
+      const [secrets, configs, services] = await Promise.all([
+        daemon.get<readonly DockerFile[]>('/secrets'),
+        daemon.get<readonly DockerFile[]>('/configs'),
+        daemon.get<readonly DockerService[]>('/services'),
+      ]);
+      return fileRows(secrets, configs, services);
+    },
     'tasks/ID': async ({ id }) => {
       const task = await daemon.get<DockerTask>(`/tasks/${id}`);
       const { Spec } = await daemon.get<DockerService>(`/services/${task.ServiceID}`);
@@ -90,23 +88,45 @@ export function readRoutes(daemon: DaemonApi, texts: Texts): Readonly<Record<str
       const { task, message, filters, fits } = await daemon.get<Why>(`/natswarm/tasks/${id}/why`);
       return { task, message: texts.hasLogs ? message : '', filters, fits } satisfies Why;
     },
-    events: async ({ query }) =>
-      pastEvents(
-        await cache.newest(Number(query.get('since')) || 0, query.get('only') ?? ''),
-        texts,
-      ),
+    events: async ({ query }) => {
+      const since = Number(query.get('since')) || 0;
+      const only = query.get('only') ?? '';
+      return pastEvents(await cache.newest(since, only), texts);
+    },
     past: ({ query }) =>
       daemon.get<PastState>(`/natswarm/past?at=${encodeURIComponent(query.get('at') ?? '')}`),
   };
 }
 
-type Write = (body: Readonly<Record<string, unknown>>) => Promise<object>;
+type Release = ResponseOf<'release.list'>[number]['Releases'][number];
+
+/** Returns each stack with its releases. */
+async function releaseHistories(daemon: DaemonApi, texts: Texts): Promise<object> {
+  const stacks = await operationsOf(daemon)('release.list', {});
+  return stacks.map(({ Releases, ...stack }) => ({
+    ...stack,
+    Releases: Releases.map((release) => withSafeErrors(release, texts)),
+  }));
+}
+
+/** Makes the error texts of a failed release printable, or blanks them if the dashboard shows no logs. */
+function withSafeErrors({ Failure, ...release }: Release, { hasLogs }: Texts): object {
+  if (!Failure) return { ...release, Failure };
+  const Services = Failure.Services.map(({ Name, Text }) => ({
+    Name,
+    Text: hasLogs ? printableLine(Text) : '',
+  }));
+  return { ...release, Failure: { ...Failure, Services } };
+}
+
+/** The handler of a POST route. It receives the request's JSON body. */
+type WriteRoute = (body: Readonly<Record<string, unknown>>) => Promise<object>;
 
 /** Returns the POST routes: `preview` predicts an action's effect, and `actions` carries it out, which requires `--write`. */
 export function writeRoutes(
   daemon: DaemonApi,
   { mayWrite }: { readonly mayWrite: boolean },
-): Readonly<Record<string, Write>> {
+): Readonly<Record<string, WriteRoute>> {
   const stepOf = async (
     action: Exclude<Action, { do: 'rebalance' | 'release-rollback' }>,
   ): Promise<Step> =>
@@ -116,7 +136,7 @@ export function writeRoutes(
   return {
     preview: async (body) => {
       const action = actionFrom(body);
-      if (action.do === 'rebalance') return rebalancing(daemon);
+      if (action.do === 'rebalance') return previewRebalance(daemon);
       if (action.do === 'release-rollback') return previewRollback(operationsOf(daemon), action);
       const { command, commandBody, version, words } = await stepOf(action);
       const request = { command, body: commandBody };
@@ -151,7 +171,7 @@ export function writeRoutes(
 }
 
 /** Previews `natswarm rebalance`. It has no single target whose version could be checked, so the version is 0. */
-async function rebalancing(daemon: DaemonApi): Promise<Preview> {
+async function previewRebalance(daemon: DaemonApi): Promise<Preview> {
   const [{ Moves, Refused }, nodes] = await Promise.all([
     operationsOf(daemon)('service.rebalance', { dryRun: true }),
     daemon.get<readonly DockerNode[]>('/nodes'),

@@ -1,4 +1,7 @@
-/** The search: services, nodes, networks, tasks, secrets, configs, and times. */
+/**
+ * The search for services, nodes, networks, tasks, secrets, configs, and times. `find` lists every object as a candidate, ranks each
+ * against the search text, and returns the best ones. Tasks are too many for that, so only a task that the text names is a candidate.
+ */
 
 import type { FileRow, PageTask } from '../model/protocol.ts';
 import type { View } from './address.ts';
@@ -23,6 +26,22 @@ const FOUND_MAX = 9;
 /** The length of IDs in the lists of the docker CLI. */
 const SHORT_ID = 12;
 
+/** Returns the best matches for the search text. A text that is a past time yields only a jump to that time. */
+export function find(words: string, state: State, fetched: Fetched, now: number): readonly Found[] {
+  const at = momentIn(words, now);
+  if (at !== undefined)
+    return [{ kind: 'time', label: words.trim(), more: 'view the swarm at that time', at }];
+  const wanted = words.trim().toLowerCase();
+  const rated = candidates(state, fetched, wanted)
+    .map((found) => ({ found, rank: rankOf(found, wanted) }))
+    .filter(({ rank }) => rank < Infinity);
+  // stable: equal ranks keep the order of the candidates
+  return rated
+    .toSorted((a, b) => a.rank - b.rank)
+    .slice(0, FOUND_MAX)
+    .map(({ found }) => found);
+}
+
 /** Parses a past time, or returns undefined. `3:04` is the most recent such time; `yesterday 3:04` and `2026-03-12 3:04` also work. */
 export function momentIn(words: string, now: number): number | undefined {
   const match = /^(?:(yesterday|\d{4}-\d\d-\d\d)[ T]+)?(\d{1,2}):(\d\d)$/.exec(words.trim());
@@ -33,8 +52,8 @@ export function momentIn(words: string, now: number): number | undefined {
   if (dayAt === undefined) return undefined;
   const time = new Date(dayAt);
   time.setHours(Number(hours), Number(minutes), 0, 0);
-  if (day === 'yesterday') time.setDate(time.getDate() - 1);
-  else if (day === undefined && time.getTime() > now) time.setDate(time.getDate() - 1);
+  const isStillToCome = day === undefined && time.getTime() > now;
+  if (day === 'yesterday' || isStillToCome) time.setDate(time.getDate() - 1);
   const at = time.getTime();
   return at < now && at > now - 400 * DAY ? at : undefined;
 }
@@ -57,26 +76,10 @@ export function taskIdIn(words: string): string | undefined {
   return isLongEnough && /^[\da-z]{1,25}$/.test(last) ? last : undefined;
 }
 
-/** Returns the best matches for the search text. A text that is a past time yields only a jump to that time. */
-export function find(words: string, state: State, fetched: Fetched, now: number): readonly Found[] {
-  const at = momentIn(words, now);
-  if (at !== undefined)
-    return [{ kind: 'time', label: words.trim(), more: 'view the swarm at that time', at }];
-  const wanted = words.trim().toLowerCase();
-  const rated = candidates(state, fetched, wanted)
-    .map((found) => ({ found, rank: rankOf(found, wanted) }))
-    .filter(({ rank }) => rank < Infinity);
-  // stable: equal ranks keep the order of the candidates
-  return rated
-    .toSorted((a, b) => a.rank - b.rank)
-    .slice(0, FOUND_MAX)
-    .map(({ found }) => found);
-}
-
 /** Ranks a match, lower is better: exact names first, then prefixes, then other parts of names, then the remaining text. */
 function rankOf({ kind, label, more, name = label, id = '' }: Found, wanted: string): number {
   const hasId = wanted.length >= SHORT_ID && id.startsWith(wanted);
-  // tasks are only candidates if they match
+  // A task is a candidate only if it matches, so it needs no further check.
   if (kind === 'task' || hasId) return 0;
   const names = [label.toLowerCase(), name.toLowerCase()];
   if (names.includes(wanted)) return 0;
@@ -116,7 +119,7 @@ function candidates(state: State, { files, task }: Fetched, wanted: string): rea
       view: { kind: 'network', id },
     }),
   );
-  const others = files.map(
+  const secretsAndConfigs = files.map(
     ({ kind, id, name, services: users }): Found => ({
       kind,
       label: name,
@@ -125,7 +128,7 @@ function candidates(state: State, { files, task }: Fetched, wanted: string): rea
       more: `used by ${users.length} ${users.length === 1 ? 'service' : 'services'}`,
     }),
   );
-  return [...services, ...nodes, ...networks, ...others];
+  return [...services, ...nodes, ...networks, ...secretsAndConfigs];
 }
 
 /** Returns the label of the service's task that `wanted` names, if it exists: `web.3`, `shop_web.3.ID`, `agent.NODE` or `ID`. */
@@ -138,22 +141,33 @@ function taskLabels(
   const service = state.services[number];
   if (!service) return [];
   const prefixes = [shortName(service), service.name].map((name) => `${name.toLowerCase()}.`);
-  // A task that was fetched by its ID matches any prefix of its ID or of its full name.
-  if (task?.service === service.id) {
-    const rest = `${task.slot || task.node}.${task.id}`;
-    // `docker service logs` prints slot 0 in place of the node
-    const ends = [rest, `${task.slot}.${task.id}`];
-    const names = [task.id, ...prefixes.flatMap((prefix) => ends.map((end) => prefix + end))];
-    if (names.some((name) => name.startsWith(wanted))) return [`${shortName(service)}.${rest}`];
-  }
-  // Otherwise the text must be exactly `SERVICE.SLOT`, or `SERVICE.NODE` for a global service, whose tasks have slot 0.
+  if (task?.service === service.id && matchesFetchedTask(task, prefixes, wanted))
+    return [`${shortName(service)}.${nameSuffixOf(task)}`];
+  // Otherwise the text must be exactly `SERVICE.SLOT`, or `SERVICE.NODE` for a global service.
   if (!prefixes.some((prefix) => wanted.startsWith(prefix))) return [];
-  const { slot, node } = state.cells;
-  const cell = cellsOf(state.cells, number).find((each) => {
-    const host = state.nodes[node[each] ?? -1];
-    const ofHost = host ? [host.id, host.name.toLowerCase()] : [];
-    const places = slot[each] ? [String(slot[each])] : ofHost;
-    return prefixes.some((prefix) => places.some((place) => prefix + place === wanted));
-  });
+  const isWanted = (suffix: string): boolean =>
+    prefixes.some((prefix) => prefix + suffix === wanted);
+  const cell = cellsOf(state.cells, number).find((each) =>
+    cellSuffixes(state, each).some(isWanted),
+  );
   return cell === undefined ? [] : [cellName(state, cell)];
+}
+
+/** Returns the part of a task's full name that follows the service: `SLOT.ID`, or `NODE.ID` for a global service. */
+const nameSuffixOf = (task: PageTask): string => `${task.slot || task.node}.${task.id}`;
+
+/** Reports whether `wanted` is the beginning of the task's ID or full name. `prefixes` are its service's names, each with a dot. */
+function matchesFetchedTask(task: PageTask, prefixes: readonly string[], wanted: string): boolean {
+  // `docker service logs` prints slot 0 in place of the node.
+  const suffixes = [nameSuffixOf(task), `${task.slot}.${task.id}`];
+  const fullNames = prefixes.flatMap((prefix) => suffixes.map((suffix) => prefix + suffix));
+  return [task.id, ...fullNames].some((name) => name.startsWith(wanted));
+}
+
+/** Returns what may follow the service in a task's name: its slot or, for a global service (slot 0), its node's ID or name. */
+function cellSuffixes({ cells, nodes }: State, cell: number): readonly string[] {
+  const slot = cells.slot[cell];
+  if (slot) return [String(slot)];
+  const node = nodes[cells.node[cell] ?? -1];
+  return node ? [node.id, node.name.toLowerCase()] : [];
 }

@@ -11,16 +11,22 @@ export type Mutes = Readonly<Record<string, number>>;
  * Returns the mutes whose problems still last. A problem that began after it was last seen is a new one: the muted one has ended while
  * no page was watching. A restart loop drops off the list whenever its task stays up a little longer, so its mute is kept for a day.
  */
-export const lastingMutes = (mutes: Mutes, { troubles, at }: State): Mutes =>
-  Object.fromEntries(
-    Object.entries(mutes).flatMap(([key, seenAt]) => {
-      // The mutes come unchecked from `localStorage`.
-      if (typeof seenAt !== 'number') return [];
-      const problem = troubles.find((one) => one.key === key);
-      if (problem) return (problem.since ?? 0) <= seenAt ? [[key, Math.max(seenAt, at)]] : [];
-      return key.startsWith(loopKeyPrefix) && at - seenAt < DAY ? [[key, seenAt]] : [];
-    }),
-  );
+export function lastingMutes(mutes: Mutes, state: State): Mutes {
+  const lasting: [key: string, seenAt: number][] = [];
+  for (const [key, seenAt] of Object.entries(mutes)) {
+    // The mutes come unchecked from `localStorage`.
+    if (typeof seenAt !== 'number') continue;
+    const problem = state.troubles.find((one) => one.key === key);
+    if (problem) {
+      const isSameProblem = (problem.since ?? 0) <= seenAt;
+      if (isSameProblem) lasting.push([key, Math.max(seenAt, state.at)]);
+    } else {
+      const isRecentRestartLoop = key.startsWith(loopKeyPrefix) && state.at - seenAt < DAY;
+      if (isRecentRestartLoop) lasting.push([key, seenAt]);
+    }
+  }
+  return Object.fromEntries(lasting);
+}
 
 const STORAGE_KEY = 'natswarm.mutes';
 /** The mutes in a browser that denies storage. They last until the page is closed. */

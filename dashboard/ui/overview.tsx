@@ -1,3 +1,9 @@
+/**
+ * The dashboard's start view. The `number` of a service is its index in the state's arrays, and a cell is one task. Components read the
+ * signals of `model.ts`: `shown` is the displayed state, and `isPast` is true if that is a past state, which has fewer details.
+ */
+
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { PageService, ProblemRow } from '../model/protocol.ts';
 import { cellState } from '../model/protocol.ts';
@@ -125,13 +131,7 @@ export function Progress(props: { readonly number: number; readonly state: State
   );
   const done = serviceCells.filter((cell) => cells.state[cell] === cellState.next).length;
   const starting = serviceCells.filter((cell) => cells.state[cell] === cellState.starts);
-  const first = starting[0];
-  const words =
-    starting.length > 1
-      ? ` ${starting.length} are starting.`
-      : first === undefined
-        ? ''
-        : ` ${cellName(props.state, first)} is starting.`;
+  const words = startingText(props.state, starting);
   return (
     <>
       <progress value={done} max={Math.max(1, serviceCells.length)} aria-label="Updated tasks" />
@@ -140,6 +140,13 @@ export function Progress(props: { readonly number: number; readonly state: State
       </p>
     </>
   );
+}
+
+/** Returns a sentence on the starting tasks, with a leading space, or '' if there are none. */
+function startingText(state: State, startingCells: readonly number[]): string {
+  if (startingCells.length > 1) return ` ${startingCells.length} are starting.`;
+  const [cell] = startingCells;
+  return cell === undefined ? '' : ` ${cellName(state, cell)} is starting.`;
 }
 
 /** Describes a running update or rollback: by the old and the new image tag, if the image changes. */
@@ -221,13 +228,11 @@ function Service(props: {
 }) {
   const { number, service, isFirst } = props;
   const count = running.value[number] ?? 0;
-  const isShort = !isJob(service) && count < service.wanted;
-  // A problem's symbol comes first, then the one for an update (`next`), then the one for replicas that are still starting.
-  const sign =
-    props.sign ?? (isUpdating(service) ? 'next' : isShort && !isPast.value ? 'starts' : undefined);
+  const lacksTasks = !isJob(service) && count < service.wanted;
+  const sign = props.sign ?? progressSignOf(service, lacksTasks);
   const href = hrefOf({ kind: 'service', id: service.id });
-  const hoverHandler = (at?: number) => () => {
-    hovered.value = at;
+  const hoverHandler = (target?: number) => () => {
+    hovered.value = target;
   };
   // A row that is removed under the pointer gets no `mouseleave`.
   useEffect(
@@ -247,16 +252,9 @@ function Service(props: {
         <a href={href}>{shortName(service)}</a>
         {service.jobs && <div class="quiet">{templateTitle(service)}</div>}
       </td>
-      <td class={isShort ? 'count short' : 'count'}>
+      <td class={lacksTasks ? 'count short' : 'count'}>
         {sign && <Sign kind={sign} />}
-        {service.jobs
-          ? !isPast.value &&
-            jobCountWords(service.jobs).map((words) => <div key={words}>{words}</div>)
-          : isJob(service)
-            ? jobWords(service, count)
-            : isShort
-              ? `${formatNumber(count)} of ${formatNumber(service.wanted)}`
-              : formatNumber(count)}
+        {taskCountOf(service, count)}
       </td>
       <td class="tag">{tagOf(service.image)}</td>
       <td class="when">
@@ -268,6 +266,23 @@ function Service(props: {
       </td>
     </tr>
   );
+}
+
+/** Returns the symbol of a service without a problem: for an update (`next`), for replicas that are still starting, or none. */
+function progressSignOf(service: PageService, lacksTasks: boolean): Kind | undefined {
+  if (isUpdating(service)) return 'next';
+  return lacksTasks && !isPast.value ? 'starts' : undefined;
+}
+
+/** Returns the content of the column "Tasks": a template's job counts, a job's progress, or the number of running tasks. */
+function taskCountOf(service: PageService, count: number): ComponentChildren {
+  if (service.jobs) {
+    if (isPast.value) return null;
+    return jobCountWords(service.jobs).map((words) => <div key={words}>{words}</div>);
+  }
+  if (isJob(service)) return jobWords(service, count);
+  if (count < service.wanted) return `${formatNumber(count)} of ${formatNumber(service.wanted)}`;
+  return formatNumber(count);
 }
 
 /** Describes a job's progress. `count` is the number of its running tasks. A job is done when it has the desired completions. */

@@ -37,7 +37,10 @@ import {
   moment,
 } from '../model/words.ts';
 
-/** Renders a service: problems, actions, last log lines, tasks and settings. */
+/**
+ * Renders a service: problems, actions, last log lines, tasks and settings. Its `number` is its index in the state's arrays. The state has
+ * only a summary, so the `details` are requested from the server. A past state (`isPast`) has no details, actions or logs.
+ */
 export function Service({ id }: { readonly id: string }) {
   const state = shown.value;
   const number = state ? numberOf(state.services, id) : -1;
@@ -109,14 +112,23 @@ function subtitle(service: PageService, { cells }: State, number: number): strin
   const runningCells = cellsOf(cells, number).filter(
     (cell) => (cells.state[cell] ?? 0) <= cellState.last,
   );
-  const kind = isJob(service)
-    ? `a job, ${jobWords(service, runningCells.length)}${service.nextRunAt === undefined || isPast.value ? '' : `, next run ${moment(service.nextRunAt, shownAt.value)}`}`
-    : service.mode === 'global'
-      ? `global (one task per node), ${formatNumber(service.wanted)} in total`
-      : many(service.wanted, 'task');
+  const kind = modeText(service, runningCells.length);
   const stack = service.stack === undefined ? '' : `stack ${service.stack}, `;
   const changed = service.changedAt ? `. Changed ${moment(service.changedAt, shownAt.value)}` : '';
   return `${stack}${service.jobs ? templateTitle(service) : kind}${changed}`;
+}
+
+/** Describes how a service runs: as a job, on every node, or with a number of replicas. */
+function modeText(service: PageService, runningCount: number): string {
+  if (isJob(service)) return `a job, ${jobWords(service, runningCount)}${nextRunText(service)}`;
+  if (service.mode === 'global')
+    return `global (one task per node), ${formatNumber(service.wanted)} in total`;
+  return many(service.wanted, 'task');
+}
+
+function nextRunText({ nextRunAt }: PageService): string {
+  if (nextRunAt === undefined || isPast.value) return '';
+  return `, next run ${moment(nextRunAt, shownAt.value)}`;
 }
 
 const SHOWN = 40;
@@ -186,7 +198,6 @@ function Settings(props: {
     [cpus !== undefined && `${cpus} CPU`, memory !== undefined && bytes(memory)]
       .filter(Boolean)
       .join(', ');
-  const { parallelism, delayMs, onFailure, order } = details.updates;
   const networks = details.networks.map((id, i) => (
     <span key={id}>
       {i > 0 && ', '}
@@ -219,13 +230,18 @@ function Settings(props: {
           ['Limits', size(details.limits)],
           ['Reserved', size(details.reserved)],
           ['Placement', details.constraints.join(', ')],
-          [
-            'Updates',
-            `${parallelism === 0 ? 'all tasks at once' : `${parallelism} at a time`}${delayMs > 0 ? `, ${duration(delayMs)} apart` : ''}, ${order}; on failure: ${onFailure}`,
-          ],
+          ['Updates', updatePolicyText(details.updates)],
           ['Labels', labelText(details.labels)],
         ]}
       />
     </section>
   );
+}
+
+/** Describes an update policy, such as `2 at a time, 10 s apart, stop-first; on failure: pause`. */
+function updatePolicyText(policy: ServiceDetails['updates']): string {
+  const { parallelism, delayMs, onFailure, order } = policy;
+  const batch = parallelism === 0 ? 'all tasks at once' : `${parallelism} at a time`;
+  const delay = delayMs > 0 ? `, ${duration(delayMs)} apart` : '';
+  return `${batch}${delay}, ${order}; on failure: ${onFailure}`;
 }

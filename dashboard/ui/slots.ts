@@ -58,11 +58,8 @@ export function slotRows(
     // `last`: the task still runs the version from before the update.
     const imageBeforeUpdate = taskState === cellState.last ? service.update?.from : undefined;
     return {
-      // The slot alone is not unique for a global service (slot 0), or for a task on a node that is down (`lost`) and its replacement.
-      // The jobs of a template (`service.jobs`) all have the same slots.
-      key: service.jobs
-        ? String(cell)
-        : `${slot}@${slot > 0 && taskState !== cellState.lost ? '' : node}`,
+      // The jobs of a template (`service.jobs`) all have the same slots, so the cell identifies their rows.
+      key: service.jobs ? String(cell) : slotKeyOf(slot, node, taskState),
       name: (isPerNode && host) || numbered,
       sign: signOf[taskState] ?? 'runs',
       words: words[taskState] ?? '',
@@ -79,14 +76,18 @@ export function slotRows(
   return rows.toSorted((a, b) => Number(b.isBad) - Number(a.isBad));
 }
 
+/** Returns a row's key. The slot alone is not unique for a global service (slot 0), or for a `lost` task and its replacement. */
+function slotKeyOf(slot: number, node: number, taskState: number): string {
+  const isSlotUnique = slot > 0 && taskState !== cellState.lost;
+  return isSlotUnique ? `${slot}@` : `${slot}@${node}`;
+}
+
 function describeEarlierTask({ state, exitCode, error }: PageTask): Previous {
-  const isBad = state === 'failed' || state === 'rejected';
-  const code = isBad && exitCode !== undefined ? ` with exit code ${exitCode}` : '';
-  const why = isBad && code === '' && error !== undefined ? `: ${error}` : '';
-  return {
-    sign: isBad ? 'failed' : state === 'orphaned' ? 'lost' : 'runs',
-    words: `${state}${code}${why}`,
-  };
+  if (state === 'orphaned') return { sign: 'lost', words: state };
+  if (state !== 'failed' && state !== 'rejected') return { sign: 'runs', words: state };
+  if (exitCode !== undefined)
+    return { sign: 'failed', words: `${state} with exit code ${exitCode}` };
+  return { sign: 'failed', words: error === undefined ? state : `${state}: ${error}` };
 }
 
 /** Returns the newest failed task, whose log is shown first. */

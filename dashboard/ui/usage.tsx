@@ -55,19 +55,23 @@ const SortHeader = ({ by, title }: { readonly by: keyof Used; readonly title: st
   </th>
 );
 
+/** Returns the note below the table, which says why values are missing, or '' if none are. */
+function noteOf({ overview, error }: Measured): string {
+  if (overview) return silentNodesNote(overview);
+  return error ? `Usage is unknown: ${error}` : 'Measuring…';
+}
+
+/** Renders a usage table. `query` selects what is measured, and `column` is the title of the names' column. */
 function Usage(props: {
   readonly query: string;
   readonly column: string;
   readonly rowsOf: (overview: UsageOverview) => readonly Row[];
 }) {
-  const { overview, error } = useUsage(props.query);
+  const measured = useUsage(props.query);
+  const { overview } = measured;
   const isOpen = useSignal(false);
   const rows = overview ? sorted(props.rowsOf(overview)) : [];
-  const note = overview
-    ? silentNodesNote(overview)
-    : error
-      ? `Usage is unknown: ${error}`
-      : 'Measuring…';
+  const note = noteOf(measured);
   return (
     <section class="usage" aria-labelledby="usage">
       <h3 id="usage">CPU and memory</h3>

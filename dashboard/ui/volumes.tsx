@@ -34,24 +34,15 @@ export function Volumes({ only }: { readonly only?: string }) {
       <tbody>
         {volumes.flatMap(({ ID, Copies, LastBackupAt }) =>
           Copies.map(({ NodeID, Hostname, Volume = ID, State, Size, Users }) => (
-            <tr
-              key={`${Volume} ${NodeID}`}
-              class={State === 'live' || State === 'missing' ? undefined : 'quiet'}
-            >
+            <tr key={`${Volume} ${NodeID}`} class={isLeftover(State) ? 'quiet' : undefined}>
               <td>
                 {volumeDisplayName(ID)}
-                <div class="quiet">
-                  {State === 'live'
-                    ? Users.length > 0 && `used by ${listed(Users, 5)}`
-                    : State === 'missing'
-                      ? 'missing on its node'
-                      : `leftover copy (${State})`}
-                </div>
+                <div class="quiet">{copyNote(State, Users)}</div>
               </td>
               <td>{Hostname}</td>
               <td>{Size === undefined ? '' : bytes(Size)}</td>
               <td>
-                {(State === 'live' || State === 'missing') &&
+                {!isLeftover(State) &&
                   (LastBackupAt ? moment(Date.parse(LastBackupAt), coarseTime.value) : 'never')}
               </td>
             </tr>
@@ -60,4 +51,16 @@ export function Volumes({ only }: { readonly only?: string }) {
       </tbody>
     </table>
   );
+}
+
+type CopyState = LocalVolume['Copies'][number]['State'];
+
+/** Reports whether a copy is not the volume's current one. A `missing` copy is the current one, although its node lacks it. */
+const isLeftover = (state: CopyState): boolean => state !== 'live' && state !== 'missing';
+
+/** Returns the note below a copy's name, or false if there is none. */
+function copyNote(state: CopyState, users: readonly string[]): string | false {
+  if (state === 'live') return users.length > 0 && `used by ${listed(users, 5)}`;
+  if (state === 'missing') return 'missing on its node';
+  return `leftover copy (${state})`;
 }

@@ -29,33 +29,29 @@ export function ServiceActions(props: {
   const ofRelease = releaseRollback(service.stack);
   const advisesOwnRollback = problems.some(({ remedy }) => remedy === 'service-rollback');
   const main = advisesOwnRollback ? 'rollback' : ofRelease[0]?.do;
-  const { id } = service;
-  const rollbackLabel = details?.rollback && rollbackTitle(details.rollback, details.image);
-  const actions: readonly ChosenAction[] = [
-    ...ofRelease,
-    ...(service.mode === 'replicated' ? [{ do: 'scale', service, title: 'Scale' } as const] : []),
-    { do: 'image', service, title: 'Change image' },
-    ...(rollbackLabel === undefined
-      ? []
-      : [{ do: 'rollback', service, title: rollbackLabel } as const]),
-    ...(isJob(service) ? [] : [{ do: 'restart', service, title: 'Restart tasks' } as const]),
-  ];
-  return <Buttons key={id} actions={actions} main={main} />;
+  const actions: ChosenAction[] = [...ofRelease];
+  if (service.mode === 'replicated') actions.push({ do: 'scale', service, title: 'Scale' });
+  actions.push({ do: 'image', service, title: 'Change image' });
+  if (details?.rollback) {
+    const title = rollbackTitle(details.rollback, details.image);
+    actions.push({ do: 'rollback', service, title });
+  }
+  if (!isJob(service)) actions.push({ do: 'restart', service, title: 'Restart tasks' });
+  return <Buttons key={service.id} actions={actions} main={main} />;
 }
 
+/** Renders a button for each availability that the node does not have, and one that rebalances the swarm. */
 export function NodeActions({ node }: { readonly node: PageNode }) {
-  const actions: readonly ChosenAction[] = [
-    // An active node's row has no `availability`.
-    ...(node.availability === undefined
-      ? []
-      : [{ do: 'activate', node, title: 'Activate' } as const]),
-    ...(node.availability === 'drain' ? [] : [{ do: 'drain', node, title: 'Drain' } as const]),
-    ...(node.availability === 'pause' ? [] : [{ do: 'pause', node, title: 'Pause' } as const]),
-    { do: 'rebalance', title: 'Rebalance all nodes' },
-  ];
+  const isActive = node.availability === undefined;
+  const actions: ChosenAction[] = [];
+  if (!isActive) actions.push({ do: 'activate', node, title: 'Activate' });
+  if (node.availability !== 'drain') actions.push({ do: 'drain', node, title: 'Drain' });
+  if (node.availability !== 'pause') actions.push({ do: 'pause', node, title: 'Pause' });
+  actions.push({ do: 'rebalance', title: 'Rebalance all nodes' });
   return <Buttons key={node.id} actions={actions} main={undefined} />;
 }
 
+/** Renders the buttons, and the dialog of the one that was pressed. `main` names the highlighted action. */
 function Buttons(props: {
   readonly actions: readonly ChosenAction[];
   readonly main: string | undefined;
@@ -77,7 +73,7 @@ function Buttons(props: {
       ))}
       {open.value && (
         <ActionDialog
-          wanted={open.value}
+          chosen={open.value}
           onClose={() => {
             open.value = undefined;
           }}

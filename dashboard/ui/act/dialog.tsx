@@ -1,3 +1,8 @@
+/**
+ * The dialog that confirms an action, such as scaling a service. It first requests a preview, which has the version of the target. The
+ * action is sent with that version, so the server refuses it with 409 if the target has changed since. The preview is then loaded again.
+ */
+
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { errorText } from '../../../domain/common/errors.ts';
@@ -23,119 +28,39 @@ const hints = {
   image: 'Enter the name of an image, without spaces.',
 } as const;
 
-/** Builds the request for an action, or returns undefined while the dialog's field is empty or invalid. */
-function actionOf(wanted: ChosenAction, field: string): Action | undefined {
-  if (wanted.do === 'rebalance') return { do: 'rebalance' };
-  if ('stack' in wanted) return { do: wanted.do, stack: wanted.stack };
-  if ('node' in wanted) return { do: wanted.do, node: wanted.node.id };
-  const service = wanted.service.id;
-  if (wanted.do === 'scale')
-    return /^\d{1,6}$/.test(field) ? { do: 'scale', service, replicas: Number(field) } : undefined;
-  if (wanted.do === 'image')
-    return /^\S+$/.test(field) ? { do: 'image', service, image: field } : undefined;
-  return { do: wanted.do, service };
-}
-
-const initialFieldValue = (wanted: ChosenAction): string =>
-  wanted.do === 'scale'
-    ? String(wanted.service.wanted)
-    : wanted.do === 'image'
-      ? wanted.service.image
-      : '';
-
-/** Requests a preview after each change of a field, and carries out the action only while its own preview is shown. */
-function usePreview(action: Action | undefined, close: () => void) {
-  const key = JSON.stringify(action);
-  const last = useSignal<{ readonly key: string; readonly preview: Preview } | undefined>(
-    undefined,
-  );
-  const preview = action && last.value?.key === key ? last.value.preview : undefined;
-  const error = useSignal('');
-  const isBusy = useSignal(false);
-  const show = async (signal?: AbortSignal): Promise<void> => {
-    if (action)
-      last.value = { key, preview: await server.post<Preview>('preview', action, signal) };
-  };
-  useEffect(() => {
-    const scope = new AbortController();
-    error.value = '';
-    const loadPreview = (): void => {
-      show(scope.signal).catch((reason: unknown) => {
-        if (scope.signal.aborted) return;
-        last.value = undefined;
-        error.value = errorText(reason);
-      });
-    };
-    // The first preview is requested at once. Later ones wait for a pause in typing.
-    const timer = setTimeout(loadPreview, last.peek() ? DEBOUNCE_MS : 0);
-    return () => {
-      clearTimeout(timer);
-      scope.abort();
-    };
-  }, [key]);
-
-  const start = async (): Promise<void> => {
-    if (!preview || isBusy.value) return;
-    isBusy.value = true;
-    try {
-      await server.post('actions', { ...action, version: preview.version });
-      close();
-    } catch (reason) {
-      error.value = errorText(reason);
-      // another user has changed the object: the preview is outdated
-      if (reason instanceof HttpError && reason.status === 409)
-        await show().catch((again: unknown) => {
-          error.value = errorText(again);
-        });
-    } finally {
-      isBusy.value = false;
-    }
-  };
-  const carryOut = (): void => {
-    start().catch(() => {});
-  };
-  return { preview, error: error.value, isBusy: isBusy.value, carryOut };
-}
-
-function nameOf(wanted: ChosenAction): string {
-  if ('service' in wanted) return shortName(wanted.service);
-  if ('node' in wanted) return wanted.node.name;
-  return 'stack' in wanted ? wanted.stack : '';
-}
-
 /** Renders an action's dialog: the preview, the equivalent command and, with `--write`, the button that runs the action. */
 export function ActionDialog(props: {
-  readonly wanted: ChosenAction;
+  readonly chosen: ChosenAction;
   readonly onClose: () => void;
 }) {
-  const { wanted, onClose } = props;
+  const { chosen, onClose } = props;
   const dialog = useModal();
-  const field = useSignal(initialFieldValue(wanted));
+  const field = useSignal(initialFieldValue(chosen));
   const pressedEnterBeforePreview = useSignal(false);
-  const action = actionOf(wanted, field.value);
+  const action = actionOf(chosen, field.value);
   const close = (): void => dialog.current?.close();
   const { preview, error, isBusy, carryOut } = usePreview(action, close);
   const { mayWrite } = access.value;
-  const message = action ? error : hints[wanted.do === 'scale' ? 'scale' : 'image'];
+  const message = action ? error : hints[chosen.do === 'scale' ? 'scale' : 'image'];
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.key !== 'Enter' || event.isComposing) return;
-    // otherwise the same key would press the button that gets the focus back
+    // Without this, the same key press would activate the button that gets the focus when the dialog closes.
     event.preventDefault();
     pressedEnterBeforePreview.value = mayWrite && !preview;
     if (mayWrite) carryOut();
   };
   return (
     <dialog id="ask" ref={dialog} aria-labelledby="asked" onClose={onClose}>
-      <h2 id="asked">{[wanted.title, nameOf(wanted)].filter(Boolean).join(': ')}</h2>
-      {(wanted.do === 'scale' || wanted.do === 'image') && (
+      <h2 id="asked">{[chosen.title, nameOf(chosen)].filter(Boolean).join(': ')}</h2>
+      {(chosen.do === 'scale' || chosen.do === 'image') && (
         <label>
-          {wanted.do === 'scale' ? 'Tasks' : 'Image'}
+          {chosen.do === 'scale' ? 'Tasks' : 'Image'}
           <input
             type="text"
-            inputMode={wanted.do === 'scale' ? 'numeric' : 'text'}
+            inputMode={chosen.do === 'scale' ? 'numeric' : 'text'}
             value={field.value}
             aria-invalid={!action}
-            onFocus={(event) => wanted.do === 'scale' && event.currentTarget.select()}
+            onFocus={(event) => chosen.do === 'scale' && event.currentTarget.select()}
             onKeyDown={onKeyDown}
             onInput={(event) => (field.value = event.currentTarget.value.trim())}
           />
@@ -160,7 +85,7 @@ export function ActionDialog(props: {
       <div class="acts">
         {mayWrite && (
           <button type="button" class="main" disabled={isBusy || !preview} onClick={carryOut}>
-            {action ? buttonOf(action) : wanted.title}
+            {action ? buttonOf(action) : chosen.title}
           </button>
         )}
         {preview && <Copy command={preview.command} isMain={!mayWrite} />}
@@ -170,6 +95,86 @@ export function ActionDialog(props: {
       </div>
     </dialog>
   );
+}
+
+/** Builds the request for an action, or returns undefined while the dialog's field is empty or invalid. */
+function actionOf(chosen: ChosenAction, field: string): Action | undefined {
+  if (chosen.do === 'rebalance') return { do: 'rebalance' };
+  if ('stack' in chosen) return { do: chosen.do, stack: chosen.stack };
+  if ('node' in chosen) return { do: chosen.do, node: chosen.node.id };
+  const service = chosen.service.id;
+  if (chosen.do === 'scale')
+    return /^\d{1,6}$/.test(field) ? { do: 'scale', service, replicas: Number(field) } : undefined;
+  if (chosen.do === 'image')
+    return /^\S+$/.test(field) ? { do: 'image', service, image: field } : undefined;
+  return { do: chosen.do, service };
+}
+
+function initialFieldValue(chosen: ChosenAction): string {
+  if (chosen.do === 'scale') return String(chosen.service.wanted);
+  if (chosen.do === 'image') return chosen.service.image;
+  return '';
+}
+
+/** Requests a preview after each change of a field, and carries out the action only while its own preview is shown. */
+function usePreview(action: Action | undefined, close: () => void) {
+  // A preview is stored with the key of its action, so that it is never shown for another value of the field.
+  const key = JSON.stringify(action);
+  const loaded = useSignal<{ readonly key: string; readonly preview: Preview } | undefined>(
+    undefined,
+  );
+  const preview = action && loaded.value?.key === key ? loaded.value.preview : undefined;
+  const error = useSignal('');
+  const isBusy = useSignal(false);
+  const fetchPreview = async (signal?: AbortSignal): Promise<void> => {
+    if (action)
+      loaded.value = { key, preview: await server.post<Preview>('preview', action, signal) };
+  };
+  useEffect(() => {
+    const scope = new AbortController();
+    error.value = '';
+    const loadPreview = (): void => {
+      fetchPreview(scope.signal).catch((reason: unknown) => {
+        if (scope.signal.aborted) return;
+        loaded.value = undefined;
+        error.value = errorText(reason);
+      });
+    };
+    // The first preview is requested at once. Later ones wait for a pause in typing.
+    const timer = setTimeout(loadPreview, loaded.peek() ? DEBOUNCE_MS : 0);
+    return () => {
+      clearTimeout(timer);
+      scope.abort();
+    };
+  }, [key]);
+
+  const submit = async (): Promise<void> => {
+    if (!preview || isBusy.value) return;
+    isBusy.value = true;
+    try {
+      await server.post('actions', { ...action, version: preview.version });
+      close();
+    } catch (reason) {
+      error.value = errorText(reason);
+      const isPreviewOutdated = reason instanceof HttpError && reason.status === 409;
+      if (isPreviewOutdated)
+        await fetchPreview().catch((previewError: unknown) => {
+          error.value = errorText(previewError);
+        });
+    } finally {
+      isBusy.value = false;
+    }
+  };
+  const carryOut = (): void => {
+    submit().catch(() => {});
+  };
+  return { preview, error: error.value, isBusy: isBusy.value, carryOut };
+}
+
+function nameOf(chosen: ChosenAction): string {
+  if ('service' in chosen) return shortName(chosen.service);
+  if ('node' in chosen) return chosen.node.name;
+  return 'stack' in chosen ? chosen.stack : '';
 }
 
 const Steps = ({ preview }: { readonly preview: Preview }) => (
@@ -192,7 +197,6 @@ function Copy({ command, isMain }: { readonly command: string; readonly isMain: 
       if (text) getSelection()?.selectAllChildren(text);
       words.value = 'Selected: press Ctrl+C';
     };
-    // absent for remote pages without a certificate
     const clipboard = navigator.clipboard as Clipboard | undefined;
     if (!clipboard) return select();
     clipboard.writeText(command).then(() => {

@@ -1,6 +1,10 @@
 /**
  * Lays out the map: a row for each node, service or network, and in it a cell for each task. The layout depends on the rows and the number
  * of their cells, but not on the tasks' states.
+ *
+ * `layoutOf` chooses the most detailed of several layouts that fits. Each `…Layout` function below computes one of them: it works out a
+ * cell size from the available space, and places each row with `placeRow`. All lengths are in pixels. The *pitch* is the vertical distance
+ * from one row to the next, and a *step* is the distance from one cell to the next.
  */
 
 /** The size of a row, and its group (a zone): each group begins a column. */
@@ -51,6 +55,50 @@ export interface Rect {
 
 export type By = 'node' | 'service' | 'network';
 
+/** The height of the column titles above the `lines` layout. */
+const TITLE_HEIGHT = 24;
+
+/**
+ * Returns the most detailed layout that fits the size. It prefers, in this order:
+ * - `boxes`, only for a map of at most 8 nodes;
+ * - `lines`;
+ * - `columns` for nodes, or `flow` for services and networks;
+ * - `squares`, which always fits.
+ * A map by node also gets a band at the top, for the tasks without a node.
+ */
+export function layoutOf(
+  rows: readonly RowSize[],
+  by: By,
+  { width, height }: { readonly width: number; readonly height: number },
+): Layout {
+  if (rows.length === 0 || width < 40 || height < 40)
+    return { level: 'lines', rows: [], names: 0, bars: 0, heads: [] };
+  if (by === 'node') return layoutByNode(rows, width, height);
+  const lines = linesLayout(rows, width, height - TITLE_HEIGHT, by);
+  if (lines) return movedDown(lines, TITLE_HEIGHT);
+  return flowLayout(rows, width, height) ?? squaresLayout(rows, width, height);
+}
+
+/** Lays out a row for each node, below the band for the tasks without a node. */
+function layoutByNode(rows: readonly RowSize[], width: number, height: number): Layout {
+  const bandHeight = height > 260 ? 24 : 14;
+  const rowsHeight = height - bandHeight;
+
+  const boxes = rows.length <= 8 ? boxesLayout(rows, width, rowsHeight) : undefined;
+  if (boxes)
+    return { ...movedDown(boxes, bandHeight), pending: pendingBand(width, 0, bandHeight, 84) };
+
+  const lines = linesLayout(rows, width, rowsHeight - TITLE_HEIGHT, 'node');
+  if (lines) {
+    // The band is below the column titles, and its cells line up with those of the rows.
+    const pending = pendingBand(width, TITLE_HEIGHT, bandHeight, lines.names + lines.bars);
+    return { ...movedDown(lines, bandHeight + TITLE_HEIGHT), pending };
+  }
+
+  const compact = columnsLayout(rows, width, rowsHeight) ?? squaresLayout(rows, width, rowsHeight);
+  return { ...movedDown(compact, bandHeight), pending: pendingBand(width, 0, bandHeight, 84) };
+}
+
 /** Returns the rectangle of the row's cell with this index. */
 export const cellAt = (row: PlacedRow, cell: number): Rect => ({
   x: row.cellsX + (cell % row.perLine) * row.stepX,
@@ -59,8 +107,12 @@ export const cellAt = (row: PlacedRow, cell: number): Rect => ({
   height: row.cellHeight,
 });
 
-/** Returns the gap between cells of this size. Like all lengths in this file, both are in pixels. */
-const gapOf = (size: number): number => (size > 11 ? 3 : size > 7 ? 2 : size > 2.5 ? 1 : size / 4);
+/** Returns the gap between cells of this size. */
+function gapOf(size: number): number {
+  if (size > 11) return 3;
+  if (size > 7) return 2;
+  return size > 2.5 ? 1 : size / 4;
+}
 
 /**
  * Returns the number of cells that fit into a row, with a reserve, so that a few more tasks do not move anything. A node with far more
@@ -72,24 +124,32 @@ export function capacityOf(rows: readonly RowSize[]): number {
   // The 90th percentile, which a few crowded rows do not affect.
   const usual = counts[Math.floor(counts.length * 0.9)] ?? 0;
   const wanted = Math.max(4, Math.min(most, Math.ceil(usual * 1.5)));
-  const step = wanted > 64 ? 16 : wanted > 24 ? 8 : wanted > 12 ? 4 : 2;
-  return Math.ceil(wanted / step) * step;
+  const multiple = capacityMultipleOf(wanted);
+  return Math.ceil(wanted / multiple) * multiple;
+}
+
+/** Returns the multiple to which a row's capacity is rounded up. Longer rows get a larger reserve. */
+function capacityMultipleOf(cells: number): number {
+  if (cells > 64) return 16;
+  if (cells > 24) return 8;
+  return cells > 12 ? 4 : 2;
 }
 
 /** Places a row's cells on `lines` lines of `perLine` cells. If the row has more cells than that, they are made narrower to fit. */
-function fill(
+function placeRow(
   row: RowSize,
   area: Rect,
-  { perLine, lines, size }: { perLine: number; lines: number; size: Size },
+  { perLine, lines, size }: { perLine: number; lines: number; size: CellGeometry },
 ): PlacedRow {
-  const line = Math.max(perLine, Math.ceil(row.count / lines));
-  const stepX = line === perLine ? size.stepX : (perLine * size.stepX) / line;
+  const neededPerLine = Math.max(perLine, Math.ceil(row.count / lines));
+  const fits = neededPerLine === perLine;
+  const stepX = fits ? size.stepX : (perLine * size.stepX) / neededPerLine;
   const squeeze = stepX / size.stepX;
   return {
     ...area,
     cellsX: area.x + size.left,
     cellsY: area.y + size.top,
-    perLine: line,
+    perLine: neededPerLine,
     stepX,
     stepY: size.stepY,
     cellWidth: size.width * squeeze,
@@ -98,7 +158,7 @@ function fill(
 }
 
 /** The geometry of a row's cells: the first one's offset within the row, the distance between them, and their size. */
-interface Size {
+interface CellGeometry {
   readonly left: number;
   readonly top: number;
   readonly stepX: number;
@@ -108,14 +168,14 @@ interface Size {
 }
 
 /** Lays out a few nodes, with each task as a labelled box. Returns undefined if they do not fit. */
-function boxes(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
+function boxesLayout(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
   const head = 34;
   const perLine = Math.max(2, Math.floor(width / 122));
   const lines = rows.map(({ count }) => Math.max(1, Math.ceil(count / perLine)));
-  const all = lines.reduce((sum, count) => sum + count, 0);
+  const totalLines = lines.reduce((sum, count) => sum + count, 0);
   // Tall boxes are tried first, then flat ones.
   for (const boxHeight of [84, 44]) {
-    const used = rows.length * (head + 12) + all * boxHeight;
+    const used = rows.length * (head + 12) + totalLines * boxHeight;
     if (used > height) continue;
     const spacing = Math.min(28, (height - used) / rows.length);
     const stepX = Math.min(150, width / perLine);
@@ -131,7 +191,7 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
         width: stepX - 6,
         height: boxHeight - 6,
       };
-      return fill(row, area, { perLine, lines: lines[i] ?? 1, size });
+      return placeRow(row, area, { perLine, lines: lines[i] ?? 1, size });
     });
     return { level: 'boxes', rows: placed, names: 0, bars: 0, heads: [] };
   }
@@ -139,23 +199,23 @@ function boxes(rows: readonly RowSize[], width: number, height: number): Layout 
 }
 
 /** Lays out one column with names and load bars. Returns undefined unless each row fits on one line. */
-function lines(
+function linesLayout(
   rows: readonly RowSize[],
   width: number,
   height: number,
   by: By,
 ): Layout | undefined {
-  // The pitch is the vertical distance from one row to the next.
   const pitch = Math.min(27, height / rows.length);
   const bars = by === 'node' && width > 560 ? 190 : 0;
-  const names = bars > 0 ? 124 : by === 'node' ? 84 : 116;
+  const namesWithoutBars = by === 'node' ? 84 : 116;
+  const names = bars > 0 ? 124 : namesWithoutBars;
   const perLine = capacityOf(rows);
   const widthPerCell = (width - names - bars) / perLine;
   const cellHeight = Math.min(16, Math.floor(pitch) - 5);
   if (pitch < 15 || Math.min(widthPerCell - gapOf(cellHeight), cellHeight) < 7) return undefined;
   // wider cells are easier to click
   const cellWidth = Math.min(cellHeight * 1.75, widthPerCell - gapOf(cellHeight));
-  const size: Size = {
+  const size: CellGeometry = {
     left: names + bars,
     top: (pitch - cellHeight) / 2,
     stepX: cellWidth + gapOf(cellHeight),
@@ -164,7 +224,7 @@ function lines(
     height: cellHeight,
   };
   const placed = rows.map((row, i) =>
-    fill(row, { x: 0, y: i * pitch, width, height: pitch }, { perLine, lines: 1, size }),
+    placeRow(row, { x: 0, y: i * pitch, width, height: pitch }, { perLine, lines: 1, size }),
   );
   return { level: 'lines', rows: placed, names, bars, heads: [] };
 }
@@ -184,6 +244,7 @@ interface Columns {
 /**
  * Returns the split into columns and lines that gives the largest cells. It tries each number of columns, with and without names.
  * @param groups the number of rows in each group
+ * @param perRow the number of cells that a row must hold
  */
 function bestColumns(
   groups: readonly number[],
@@ -191,34 +252,49 @@ function bestColumns(
   { width, height }: { width: number; height: number },
 ): Columns | undefined {
   let best: Columns | undefined;
-  const all = groups.reduce((sum, count) => sum + count, 0);
-  for (let columns = groups.length; columns <= Math.min(60, all); columns += 1) {
-    let rowsPerColumn = Math.ceil(all / columns);
-    const needed = (): number =>
-      groups.reduce((sum, count) => sum + Math.ceil(count / rowsPerColumn), 0);
-    // Each group begins a new column, so the columns may have to be longer than an even split.
-    while (needed() > columns) rowsPerColumn += 1;
-    const count = needed();
+  const rowCount = groups.reduce((sum, count) => sum + count, 0);
+  for (let limit = groups.length; limit <= Math.min(60, rowCount); limit += 1) {
+    const { count, rowsPerColumn } = splitIntoColumns(groups, rowCount, limit);
     const pitch = height / rowsPerColumn;
-    for (const names of pitch >= 12 ? [84, 0] : [0])
-      for (let rowLines = 1; rowLines <= 6; rowLines += 1) {
-        const perLine = Math.ceil(perRow / rowLines);
+    const nameWidths = pitch >= 12 ? [84, 0] : [0];
+    for (const names of nameWidths)
+      for (let lines = 1; lines <= 6; lines += 1) {
+        const perLine = Math.ceil(perRow / lines);
         const stepX = (width / count - names - 12) / perLine;
-        const stepY = (pitch - (pitch > 8 ? 2 : 1)) / rowLines;
-        const step = Math.min(stepX, stepY);
+        const step = Math.min(stepX, lineStepOf(pitch, lines));
         const size = step - gapOf(step);
         if (names > 0 && size < 4) continue;
         // Showing names is worth cells that are a third smaller. Keeping each row on one line is worth cells of half the size.
-        const score = size * (names > 0 ? 1.5 : 1) * (rowLines > 1 ? 0.5 : 1);
+        const score = size * (names > 0 ? 1.5 : 1) * (lines > 1 ? 0.5 : 1);
         if (size > 2 && score > (best?.score ?? 0))
-          best = { count, rowsPerColumn, perLine, lines: rowLines, names, size, score };
+          best = { count, rowsPerColumn, perLine, lines, names, size, score };
       }
   }
   return best;
 }
 
+/** Splits the rows into at most `limit` columns. Each group begins a new column, so the columns may be longer than in an even split. */
+function splitIntoColumns(
+  groups: readonly number[],
+  rowCount: number,
+  limit: number,
+): Pick<Columns, 'count' | 'rowsPerColumn'> {
+  const columnsNeeded = (length: number): number =>
+    groups.reduce((sum, count) => sum + Math.ceil(count / length), 0);
+  let rowsPerColumn = Math.ceil(rowCount / limit);
+  while (columnsNeeded(rowsPerColumn) > limit) rowsPerColumn += 1;
+  return { count: columnsNeeded(rowsPerColumn), rowsPerColumn };
+}
+
+/** Returns the vertical distance between the lines of one row. It leaves a gap before the next row. */
+const lineStepOf = (pitch: number, lines: number): number => (pitch - (pitch > 8 ? 2 : 1)) / lines;
+
 /** Lays out several columns, with names if they are readable. Each group (zone) begins a column. */
-function columns(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
+function columnsLayout(
+  rows: readonly RowSize[],
+  width: number,
+  height: number,
+): Layout | undefined {
   const byGroup = Map.groupBy(rows.keys(), (i) => rows[i]?.group ?? '');
   const isGrouped = byGroup.size > 1 && byGroup.size <= 24;
   const groups = isGrouped ? byGroup : new Map([['', rows.map((_, i) => i)]]);
@@ -229,11 +305,11 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
   const { count, rowsPerColumn, perLine, lines: rowLines, names } = found;
   const columnWidth = width / count;
   const pitch = Math.min((height - head) / rowsPerColumn, names > 0 ? 27 * rowLines : 40);
-  const stepY = (pitch - (pitch > 8 ? 2 : 1)) / rowLines;
+  const stepY = lineStepOf(pitch, rowLines);
   const gap = gapOf(found.size);
   const cellHeight = Math.min(stepY - gap, names > 0 ? 16 : 24);
   const stepX = Math.min((columnWidth - names - 12) / perLine, cellHeight * 1.8 + gap);
-  const size: Size = {
+  const size: CellGeometry = {
     left: names,
     top: names > 0 ? (pitch - (rowLines - 1) * stepY - cellHeight) / 2 : 0,
     stepX,
@@ -254,7 +330,7 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
         width: columnWidth - 8,
         height: pitch,
       };
-      placed[row] = fill(rows[row] ?? noRow, area, { perLine, lines: rowLines, size });
+      placed[row] = placeRow(rows[row] ?? noRow, area, { perLine, lines: rowLines, size });
     });
     column += Math.ceil(members.length / rowsPerColumn);
   }
@@ -263,7 +339,7 @@ function columns(rows: readonly RowSize[], width: number, height: number): Layou
 const noRow: RowSize = { count: 0, group: '' };
 
 /** Lays out rows of very different lengths, such as services. Each gets as many lines as it needs. */
-function flow(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
+function flowLayout(rows: readonly RowSize[], width: number, height: number): Layout | undefined {
   // The first combination that fits wins. Names matter most, then large cells, then few columns.
   for (const names of [104, 0])
     for (const size of [16, 14, 12, 11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1.2])
@@ -280,11 +356,11 @@ function flow(rows: readonly RowSize[], width: number, height: number): Layout |
 /** Fills `count` columns with the rows, from top to bottom. Returns undefined if they do not fit. */
 function flowInto(
   rows: readonly RowSize[],
-  at: Record<'width' | 'height' | 'count' | 'names' | 'size' | 'step' | 'perLine', number>,
+  candidate: Record<'width' | 'height' | 'count' | 'names' | 'size' | 'step' | 'perLine', number>,
 ): readonly PlacedRow[] | undefined {
-  const { height, names, size, step, perLine } = at;
+  const { width, height, count, names, size, step, perLine } = candidate;
   const minRowHeight = names > 0 ? 15 : 0;
-  const columnWidth = at.width / at.count;
+  const columnWidth = width / count;
   let column = 0;
   let y = 0;
   const placed: PlacedRow[] = [];
@@ -294,16 +370,23 @@ function flowInto(
     if (y + rowHeight > height) {
       column += 1;
       y = 0;
-      if (column >= at.count || rowHeight > height) return undefined;
+      if (column >= count || rowHeight > height) return undefined;
     }
     const top = rowLines === 1 ? (rowHeight - size) / 2 : 1;
-    const each: Size = { left: names, top, stepX: step, stepY: step, width: size, height: size };
+    const each: CellGeometry = {
+      left: names,
+      top,
+      stepX: step,
+      stepY: step,
+      width: size,
+      height: size,
+    };
     const area = { x: column * columnWidth, y, width: columnWidth - 8, height: rowHeight };
-    placed.push(fill(row, area, { perLine, lines: rowLines, size: each }));
+    placed.push(placeRow(row, area, { perLine, lines: rowLines, size: each }));
     y += rowHeight;
   }
-  // distribute the free space of a single column
-  const spacing = at.count === 1 && names > 0 ? Math.min(14, (height - y) / rows.length) : 0;
+  // A single column with names spreads its rows over the free space.
+  const spacing = count === 1 && names > 0 ? Math.min(14, (height - y) / rows.length) : 0;
   return placed.map((row, i) => ({
     ...row,
     y: row.y + i * spacing,
@@ -312,7 +395,7 @@ function flowInto(
 }
 
 /** Lays out one square for each row, which shows the worst state of its tasks. It is the fallback if the tasks do not fit. */
-function squares(rows: readonly RowSize[], width: number, height: number): Layout {
+function squaresLayout(rows: readonly RowSize[], width: number, height: number): Layout {
   const fits = (size: number): boolean =>
     Math.ceil(rows.length / Math.floor(width / size)) * size <= height;
   let size = Math.min(width, height, Math.sqrt((width * height) / rows.length));
@@ -320,18 +403,29 @@ function squares(rows: readonly RowSize[], width: number, height: number): Layou
   size = size > 4 ? Math.min(24, Math.floor(size)) : size;
   const perLine = Math.floor(width / size);
   const side = size - Math.min(1, size / 4);
-  const cell: Size = { left: 0, top: 0, stepX: size, stepY: size, width: side, height: side };
+  const cell: CellGeometry = {
+    left: 0,
+    top: 0,
+    stepX: size,
+    stepY: size,
+    width: side,
+    height: side,
+  };
   const placed = rows.map((_, i) => {
     const at = { x: (i % perLine) * size, y: Math.floor(i / perLine) * size };
-    return fill(noRow, { ...at, width: size, height: size }, { perLine: 1, lines: 1, size: cell });
+    return placeRow(
+      noRow,
+      { ...at, width: size, height: size },
+      { perLine: 1, lines: 1, size: cell },
+    );
   });
   return { level: 'squares', rows: placed, names: 0, bars: 0, heads: [] };
 }
 
 /** Moves a layout down, below its titles and the tasks without a node. */
-const lower = (layout: Layout, by: number): Layout => ({
+const movedDown = (layout: Layout, offset: number): Layout => ({
   ...layout,
-  rows: layout.rows.map((row) => ({ ...row, y: row.y + by, cellsY: row.cellsY + by })),
+  rows: layout.rows.map((row) => ({ ...row, y: row.y + offset, cellsY: row.cellsY + offset })),
 });
 
 /** Returns the area for tasks without a node. */
@@ -340,38 +434,13 @@ function pendingBand(width: number, y: number, height: number, left: number): Pl
   const step = size * 1.5 + 3;
   const perLine = Math.max(1, Math.floor((width - left - 60) / step));
   const top = (height - size) / 2;
-  const cell: Size = { left, top, stepX: step, stepY: height, width: step - 3, height: size };
-  return fill(noRow, { x: 0, y, width, height }, { perLine, lines: 1, size: cell });
-}
-
-/**
- * Returns the most detailed layout that fits the size. It prefers, in this order:
- * - `boxes`, only for a map of at most 8 nodes;
- * - `lines`;
- * - `columns` for nodes, or `flow` for services and networks;
- * - `squares`, which always fits.
- * A map by node also gets a band at the top, for the tasks without a node.
- */
-export function layoutOf(
-  rows: readonly RowSize[],
-  by: By,
-  { width, height }: { readonly width: number; readonly height: number },
-): Layout {
-  if (rows.length === 0 || width < 40 || height < 40)
-    return { level: 'lines', rows: [], names: 0, bars: 0, heads: [] };
-  // The height that is reserved for tasks without a node.
-  const band = by === 'node' ? (height > 260 ? 24 : 14) : 0;
-  const title = 24;
-  const boxLayout =
-    by === 'node' && rows.length <= 8 ? boxes(rows, width, height - band) : undefined;
-  if (boxLayout) return { ...lower(boxLayout, band), pending: pendingBand(width, 0, band, 84) };
-  const lineLayout = lines(rows, width, height - band - title, by);
-  const top = lineLayout ? band + title : band;
-  const availableHeight = height - band;
-  const columnLayout =
-    by === 'node' ? columns(rows, width, availableHeight) : flow(rows, width, availableHeight);
-  const found = lower(lineLayout ?? columnLayout ?? squares(rows, width, availableHeight), top);
-  if (by !== 'node') return found;
-  const left = lineLayout ? lineLayout.names + lineLayout.bars : 84;
-  return { ...found, pending: pendingBand(width, lineLayout ? title : 0, band, left) };
+  const cell: CellGeometry = {
+    left,
+    top,
+    stepX: step,
+    stepY: height,
+    width: step - 3,
+    height: size,
+  };
+  return placeRow(noRow, { x: 0, y, width, height }, { perLine, lines: 1, size: cell });
 }

@@ -23,9 +23,9 @@ export function paintCell(pen: Pen, at: Rect, state: number, isFocused: boolean)
       if (width > 3) pen.edge('change', line, x, y, width, height);
       return pen.fill('change', x, y + height / 2, width, height / 2);
     case cellState.waits:
-      pen.on.setLineDash(isLarge ? [3, 2] : []);
+      pen.context.setLineDash(isLarge ? [3, 2] : []);
       pen.edge('wait', isLarge ? 2 : 1, x, y, width, height);
-      return pen.on.setLineDash([]);
+      return pen.context.setLineDash([]);
     case cellState.lost:
       if (!isLarge) return pen.fill('bad', x, y + height / 2 - 0.5, width, 1);
       pen.edge('bad', 1, x, y, width, height);
@@ -95,13 +95,13 @@ export function paintBox(pen: Pen, at: Rect, swarm: State, cell: number, now: nu
   const slot = cells.slot[cell] ?? 0;
   const name = distinctName(swarm, service) + (slot > 0 ? `.${slot}` : '');
   const isTall = height > 50;
-  const most = width - 14;
+  const maxWidth = width - 14;
   const nameOffsetY = isTall ? 18 : height / 2 - 7.5;
-  pen.text(name, x + 9, y + nameOffsetY, { ink, size: isTall ? 14 : 13, weight: 600, most });
+  pen.text(name, x + 9, y + nameOffsetY, { ink, size: isTall ? 14 : 13, weight: 600, maxWidth });
   const size = isTall ? 13 : 12;
   const age = duration(now - (cells.since[cell] ?? 0) * 1000);
   const words = versionWords(state, tagOf(service.image), service.update?.from);
-  pen.text(words, x + 9, y + (isTall ? 39 : height / 2 + 8.5), { ink: detailInk, size, most });
+  pen.text(words, x + 9, y + (isTall ? 39 : height / 2 + 8.5), { ink: detailInk, size, maxWidth });
   if (isTall && state !== cellState.starts)
-    pen.text(age, x + 9, y + 59, { ink: detailInk, size, most });
+    pen.text(age, x + 9, y + 59, { ink: detailInk, size, maxWidth });
 }

@@ -1,6 +1,6 @@
 /**
  * Draws the beginning of rows: names, load, and why a node refuses a task.
- * In a text's style, `ink` is the colour and `most` the maximum width. `row.key` is the node's index in the state's arrays.
+ * In a text's style, `ink` is the colour. `row.key` is the node's index in the state's arrays.
  */
 
 import type { PageNode } from '../../model/protocol.ts';
@@ -19,19 +19,24 @@ export function paintName(
   node: PageNode | null | undefined,
   { state, muted }: Scene,
 ): void {
-  // beside the first line of the row
+  // If the row wraps over several lines, the name is beside the first one.
   const isTall = at.perLine < row.count && layout.level !== 'lines';
   const mid = at.y + (isTall ? Math.max(15, at.stepY + 2) : at.height) / 2 + 0.5;
   const size = at.height >= 15 ? 12 : 10;
   const isBad = isDown(node) && !muted.has(row.key);
-  const ink: Ink = isBad ? 'bad' : isDown(node) ? 'quiet' : 'ink';
+  const downInk: Ink = isBad ? 'bad' : 'quiet';
+  const ink = isDown(node) ? downInk : 'ink';
   const weight = isBad ? 600 : 400;
-  const most = layout.names - 8;
-  const wide = Math.min(most, pen.widthOf(row.label, size, weight));
-  pen.text(row.label, at.x, mid, { ink, size, weight, most });
+  const maxWidth = layout.names - 8;
+  const nameWidth = Math.min(maxWidth, pen.widthOf(row.label, size, weight));
+  pen.text(row.label, at.x, mid, { ink, size, weight, maxWidth });
   const role = node && roleOf(state, row.key, node);
   if (role && layout.bars > 0)
-    pen.text(role, at.x + wide + 6, mid, { ink: 'quiet', size, most: most - wide - 6 });
+    pen.text(role, at.x + nameWidth + 6, mid, {
+      ink: 'quiet',
+      size,
+      maxWidth: maxWidth - nameWidth - 6,
+    });
 }
 
 /**
@@ -41,22 +46,28 @@ export function paintName(
  * - its availability, if it is not active;
  * - bars for its CPU and memory load.
  */
-export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, node: PageNode): void {
+export function paintNodeStatus(
+  pen: Pen,
+  scene: Scene,
+  row: MapRow,
+  at: PlacedRow,
+  node: PageNode,
+): void {
   const { layout, notes, state, reserved, muted, now } = scene;
   const x = layout.names;
   const mid = at.y + at.height / 2 + 0.5;
-  const most = layout.bars - 10;
+  const maxWidth = layout.bars - 10;
   const note = notes?.get(row.key);
   if (note) {
     const ink = note.isNearest ? 'ink' : 'quiet';
-    pen.text(note.text, x, mid, { ink, weight: note.isNearest ? 600 : 400, most });
+    pen.text(note.text, x, mid, { ink, weight: note.isNearest ? 600 : 400, maxWidth });
   } else if (node.state !== 'ready') {
     const age = node.since === undefined ? '' : ` ${duration(now - node.since)}`;
     const isMuted = muted.has(row.key);
     const ink = isMuted ? 'quiet' : 'bad';
-    pen.text(`${node.state}${age}`, x, mid, { ink, weight: isMuted ? 400 : 600, most });
+    pen.text(`${node.state}${age}`, x, mid, { ink, weight: isMuted ? 400 : 600, maxWidth });
   } else if (node.availability !== undefined) {
-    pen.text(availabilityOf(node), x, mid, { ink: 'quiet', most });
+    pen.text(availabilityOf(node), x, mid, { ink: 'quiet', maxWidth });
   } else {
     const load = state.load.get(row.key);
     if (!load) return;
@@ -67,13 +78,13 @@ export function paintEnd(pen: Pen, scene: Scene, row: MapRow, at: PlacedRow, nod
 
 /** Draws a bar for the used share, with a tick at the share that services have reserved. */
 function paintBar(pen: Pen, x: number, mid: number, share: number, reserved = 0): void {
-  const wide = 44;
+  const width = 44;
   const isHigh = share >= 0.9;
-  pen.fill('faint', x, mid - 3, wide, 6);
-  pen.fill(isHigh ? 'wait' : 'runs', x, mid - 3, wide * Math.min(1, share), 6);
-  if (reserved > 0) pen.fill('quiet', x + wide * Math.min(1, reserved), mid - 5, 1, 10);
+  pen.fill('faint', x, mid - 3, width, 6);
+  pen.fill(isHigh ? 'wait' : 'runs', x, mid - 3, width * Math.min(1, share), 6);
+  if (reserved > 0) pen.fill('quiet', x + width * Math.min(1, reserved), mid - 5, 1, 10);
   const style = { align: 'right', size: 11, weight: isHigh ? 600 : 400 } as const;
-  pen.text(percent(share), x + wide + 34, mid, { ...style, ink: isHigh ? 'ink' : 'quiet' });
+  pen.text(percent(share), x + width + 34, mid, { ...style, ink: isHigh ? 'ink' : 'quiet' });
 }
 
 /** Draws the heading above a node's task boxes: its name, state and resources and, on a wide map, its load charts. */
@@ -92,9 +103,9 @@ export function paintBoxHead(
   const showsCharts = width >= 560 && load !== undefined && !isDown(node);
   const textWidth = width - (showsCharts ? 350 : 0);
   const style = { size: 14, weight: 600, ink } as const;
-  const wide = Math.min(pen.widthOf(row.label, 14, 600), textWidth);
-  pen.text(row.label, 0, mid, { ...style, most: textWidth });
-  const after = wide + 10;
+  const nameWidth = Math.min(pen.widthOf(row.label, 14, 600), textWidth);
+  pen.text(row.label, 0, mid, { ...style, maxWidth: textWidth });
+  const detailsX = nameWidth + 10;
   const words = [
     isDown(node) && `${node.state}${node.since ? ` ${duration(now - node.since)}` : ''}`,
     availabilityOf(node),
@@ -102,43 +113,51 @@ export function paintBoxHead(
     node.cpus > 0 && many(node.cpus, 'CPU'),
     node.memory > 0 && bytes(node.memory),
   ].filter(Boolean);
-  const most = textWidth - after;
-  if (most > 30) pen.text(words.join(', '), after, mid, { ink: 'quiet', most });
+  const maxWidth = textWidth - detailsX;
+  if (maxWidth > 30) pen.text(words.join(', '), detailsX, mid, { ink: 'quiet', maxWidth });
   if (!showsCharts) return;
   const samples = history.get(row.key) ?? [load];
-  const sharesOf = (of: 'cpu' | 'memory'): readonly number[] => samples.map((one) => one[of]);
-  paintHour(pen, width - 336, at.y + 4, sharesOf('cpu'), 'CPU');
-  paintHour(pen, width - 164, at.y + 4, sharesOf('memory'), 'Memory');
+  const sharesOf = (metric: 'cpu' | 'memory'): readonly number[] =>
+    samples.map((sample) => sample[metric]);
+  paintLoadChart(pen, width - 336, at.y + 4, sharesOf('cpu'), 'CPU');
+  paintLoadChart(pen, width - 164, at.y + 4, sharesOf('memory'), 'Memory');
 }
 
 const SAMPLES_MIN = 6;
 
 /** Draws a chart of a machine's load over the last hour, or since the page was opened. */
-function paintHour(pen: Pen, x: number, y: number, shares: readonly number[], name: string): void {
-  const [left, wide, high] = [x + 50, 74, 24];
+function paintLoadChart(
+  pen: Pen,
+  x: number,
+  y: number,
+  shares: readonly number[],
+  name: string,
+): void {
+  const [left, width, height] = [x + 50, 74, 24];
   pen.text(name, x + 42, y + 13, { ink: 'quiet', align: 'right' });
   if (shares.length < SAMPLES_MIN) {
     // not enough samples for a line yet
-    pen.fill('faint', left, y + 10, wide, 6);
-    pen.fill('runs', left, y + 10, wide * Math.min(1, shares.at(-1) ?? 0), 6);
+    pen.fill('faint', left, y + 10, width, 6);
+    pen.fill('runs', left, y + 10, width * Math.min(1, shares.at(-1) ?? 0), 6);
     pen.text(percent(shares.at(-1) ?? 0), x + 158, y + 13, { align: 'right' });
     return;
   }
-  pen.fill('faint', left, y + high - 1, wide, 1);
-  const step = wide / Math.max(40, shares.length - 1);
-  const from = left + wide - step * (shares.length - 1);
-  const points = shares.map((share, i) => [from + i * step, y + high - share * high] as const);
-  const { on, inks } = pen;
-  on.beginPath();
-  on.moveTo(from, y + high);
-  for (const [px, py] of points) on.lineTo(px, py);
-  on.lineTo(left + wide, y + high);
-  on.fillStyle = inks.faint;
-  on.fill();
-  on.beginPath();
-  points.forEach(([px, py], i) => (i === 0 ? on.moveTo(px, py) : on.lineTo(px, py)));
-  on.strokeStyle = inks.quiet;
-  on.lineWidth = 1.2;
-  on.stroke();
+  pen.fill('faint', left, y + height - 1, width, 1);
+  const step = width / Math.max(40, shares.length - 1);
+  const from = left + width - step * (shares.length - 1);
+  const points = shares.map((share, i) => [from + i * step, y + height - share * height] as const);
+  const { context, inks } = pen;
+  // The area below the curve is filled first, and the curve is drawn on top of it.
+  context.beginPath();
+  context.moveTo(from, y + height);
+  for (const [px, py] of points) context.lineTo(px, py);
+  context.lineTo(left + width, y + height);
+  context.fillStyle = inks.faint;
+  context.fill();
+  context.beginPath();
+  points.forEach(([px, py], i) => (i === 0 ? context.moveTo(px, py) : context.lineTo(px, py)));
+  context.strokeStyle = inks.quiet;
+  context.lineWidth = 1.2;
+  context.stroke();
   pen.text(percent(shares.at(-1) ?? 0), x + 158, y + 13, { align: 'right' });
 }

@@ -4,7 +4,7 @@ import { cellState } from '../../model/protocol.ts';
 import { cellAt, type Layout, type PlacedRow } from './layout.ts';
 import { paintBox, paintCell, paintFailed } from './paint-cells.ts';
 import { paintCursor, paintDownNodes } from './paint-marks.ts';
-import { paintBoxHead, paintEnd, paintName } from './paint-names.ts';
+import { paintBoxHead, paintNodeStatus, paintName } from './paint-names.ts';
 import type { Pen } from './pen.ts';
 import { isDown, type Scene, worstOf } from './scene.ts';
 
@@ -18,11 +18,13 @@ export function paintMap(pen: Pen, scene: Scene): void {
     const at = layout.rows[i];
     if (!at) return;
     const node = rows.by === 'node' ? state.nodes[row.key] : undefined;
-    if ((node && scene.node === row.key) || scene.cursor?.row === i)
-      pen.fill('pick', at.x - 6, at.y, at.width + 12, at.height);
+    const isOpenNode = node && scene.node === row.key;
+    const hasCursor = scene.cursor?.row === i;
+    if (isOpenNode || hasCursor) pen.fill('pick', at.x - 6, at.y, at.width + 12, at.height);
     if (layout.level === 'boxes') paintBoxHead(pen, scene, row, at, node);
     else if (layout.names > 0) paintName(pen, layout, row, at, node, scene);
-    if (layout.level === 'lines' && layout.bars > 0 && node) paintEnd(pen, scene, row, at, node);
+    if (layout.level === 'lines' && layout.bars > 0 && node)
+      paintNodeStatus(pen, scene, row, at, node);
   });
   if (layout.level === 'squares') paintSquares(pen, scene);
   else paintAllCells(pen, scene);
@@ -61,10 +63,10 @@ function paintPending(pen: Pen, scene: Scene): void {
   const shown = rows.pending.slice(0, band.perLine);
   shown.forEach((cell, i) => {
     const isFocused = focus?.has(state.cells.service[cell] ?? -1);
-    pen.on.globalAlpha = focus && !isFocused ? 0.25 : 1;
+    pen.context.globalAlpha = focus && !isFocused ? 0.25 : 1;
     paintCell(pen, cellAt(band, i), cellState.waits, false);
   });
-  pen.on.globalAlpha = 1;
+  pen.context.globalAlpha = 1;
   if (shown.length === count) return;
   const end = cellAt(band, shown.length).x + 4;
   pen.text(`+ ${count - shown.length}`, end, mid, { ink: 'wait', size });
@@ -82,7 +84,7 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
       const rect = cellAt(at, place);
       const taskState = state.cells.state[cell] ?? cellState.runs;
       const paint = (): void => {
-        pen.on.globalAlpha = alpha;
+        pen.context.globalAlpha = alpha;
         if (layout.level === 'boxes') paintBox(pen, rect, state, cell, now);
         // A failed task is enlarged to at least 8 pixels only in the map by node.
         else if (taskState === cellState.failed) paintFailed(pen, rect, rows.by === 'node' ? 8 : 0);
@@ -94,7 +96,7 @@ function paintAllCells(pen: Pen, { layout, rows, state, focus, now }: Scene): vo
     });
   });
   for (const paint of failed) paint();
-  pen.on.globalAlpha = 1;
+  pen.context.globalAlpha = 1;
 }
 
 /** Draws one square per row, in the worst state of its tasks. Failed ones are drawn last, because they may cover their neighbours. */
@@ -105,7 +107,7 @@ function paintSquares(pen: Pen, { layout, rows, state, focus, muted }: Scene): v
     if (!at) return;
     const node = rows.by === 'node' ? state.nodes[row.key] : undefined;
     const isFocused = row.cells.some((cell) => focus?.has(state.cells.service[cell] ?? -1));
-    pen.on.globalAlpha = focus && !isFocused ? 0.25 : 1;
+    pen.context.globalAlpha = focus && !isFocused ? 0.25 : 1;
     const worst = worstOf(state, row, node);
     if (isDown(node) && muted.has(row.key)) {
       const { x, y, width, height } = cellAt(at, 0);
@@ -113,6 +115,6 @@ function paintSquares(pen: Pen, { layout, rows, state, focus, muted }: Scene): v
     } else if (worst === cellState.failed) failedRows.push(at);
     else paintCell(pen, cellAt(at, 0), worst, isFocused);
   });
-  pen.on.globalAlpha = 1;
+  pen.context.globalAlpha = 1;
   for (const at of failedRows) paintFailed(pen, cellAt(at, 0));
 }

@@ -23,9 +23,12 @@ export type Inks = Readonly<Record<Ink, string>>;
 
 export function inksOf(element: Element): Inks & { readonly font: string } {
   const style = getComputedStyle(element);
-  const of = (name: string): string => style.getPropertyValue(`--${name}`).trim();
-  const inks = Object.fromEntries(names.map((name) => [name, of(name)])) as Record<Ink, string>;
-  return { ...inks, font: of('font') };
+  const property = (name: string): string => style.getPropertyValue(`--${name}`).trim();
+  const inks = Object.fromEntries(names.map((name) => [name, property(name)])) as Record<
+    Ink,
+    string
+  >;
+  return { ...inks, font: property('font') };
 }
 
 export interface TextStyle {
@@ -34,62 +37,62 @@ export interface TextStyle {
   readonly weight?: number;
   readonly align?: CanvasTextAlign;
   /** The maximum width in pixels. Longer texts are truncated. */
-  readonly most?: number;
+  readonly maxWidth?: number;
 }
 
 export class Pen {
-  readonly on: CanvasRenderingContext2D;
+  readonly context: CanvasRenderingContext2D;
   readonly inks: Inks & { readonly font: string };
 
-  constructor(on: CanvasRenderingContext2D, element: Element) {
-    this.on = on;
+  constructor(context: CanvasRenderingContext2D, element: Element) {
+    this.context = context;
     this.inks = inksOf(element);
   }
 
   fill(ink: Ink, x: number, y: number, width: number, height: number): void {
-    this.on.fillStyle = this.inks[ink];
-    this.on.fillRect(x, y, width, height);
+    this.context.fillStyle = this.inks[ink];
+    this.context.fillRect(x, y, width, height);
   }
 
   /** Draws a border that lies within the rectangle. */
   edge(ink: Ink, line: number, x: number, y: number, width: number, height: number): void {
-    this.on.strokeStyle = this.inks[ink];
-    this.on.lineWidth = line;
-    this.on.strokeRect(x + line / 2, y + line / 2, width - line, height - line);
+    this.context.strokeStyle = this.inks[ink];
+    this.context.lineWidth = line;
+    this.context.strokeRect(x + line / 2, y + line / 2, width - line, height - line);
   }
 
   /** Draws line segments, each given as `[x1, y1, x2, y2]`. */
   strokes(ink: Ink, line: number, ...points: readonly (readonly number[])[]): void {
-    this.on.strokeStyle = this.inks[ink];
-    this.on.lineWidth = line;
-    this.on.beginPath();
+    this.context.strokeStyle = this.inks[ink];
+    this.context.lineWidth = line;
+    this.context.beginPath();
     for (const [x1 = 0, y1 = 0, x2 = 0, y2 = 0] of points) {
-      this.on.moveTo(x1, y1);
-      this.on.lineTo(x2, y2);
+      this.context.moveTo(x1, y1);
+      this.context.lineTo(x2, y2);
     }
-    this.on.stroke();
+    this.context.stroke();
   }
 
   text(words: string, x: number, y: number, style: TextStyle = {}): void {
-    const { ink = 'ink', size = 12, weight = 400, align = 'left', most = Infinity } = style;
-    this.on.font = `${weight} ${size}px ${this.inks.font}`;
-    this.on.fillStyle = this.inks[ink];
-    this.on.textAlign = align;
-    this.on.fillText(this.#cut(words, most), x, y);
+    const { ink = 'ink', size = 12, weight = 400, align = 'left', maxWidth = Infinity } = style;
+    this.context.font = `${weight} ${size}px ${this.inks.font}`;
+    this.context.fillStyle = this.inks[ink];
+    this.context.textAlign = align;
+    this.context.fillText(this.#truncate(words, maxWidth), x, y);
   }
 
   widthOf(words: string, size = 12, weight = 400): number {
-    this.on.font = `${weight} ${size}px ${this.inks.font}`;
-    return this.on.measureText(words).width;
+    this.context.font = `${weight} ${size}px ${this.inks.font}`;
+    return this.context.measureText(words).width;
   }
 
   /** Truncates a text to the width with an ellipsis. A binary search finds the longest prefix that fits. */
-  #cut(words: string, most: number): string {
-    if (most === Infinity || this.on.measureText(words).width <= most) return words;
+  #truncate(words: string, maxWidth: number): string {
+    if (maxWidth === Infinity || this.context.measureText(words).width <= maxWidth) return words;
     let [low, high] = [0, words.length];
     while (low < high) {
       const middle = Math.ceil((low + high) / 2);
-      if (this.on.measureText(`${words.slice(0, middle)}…`).width <= most) low = middle;
+      if (this.context.measureText(`${words.slice(0, middle)}…`).width <= maxWidth) low = middle;
       else high = middle - 1;
     }
     return `${words.slice(0, low)}…`;
@@ -102,11 +105,11 @@ export function fitCanvas(canvas: HTMLCanvasElement, zoom = 1): void {
   const scale = (window.devicePixelRatio || 1) * zoom;
   const width = clientWidth / zoom;
   const height = clientHeight / zoom;
-  const [across, down] = [Math.round(width * scale), Math.round(height * scale)];
-  if (canvas.width !== across || canvas.height !== down)
-    Object.assign(canvas, { width: across, height: down });
-  const on = canvas.getContext('2d');
-  on?.setTransform(scale, 0, 0, scale, 0, 0);
-  on?.clearRect(0, 0, width, height);
-  if (on) on.textBaseline = 'middle';
+  const [pixelWidth, pixelHeight] = [Math.round(width * scale), Math.round(height * scale)];
+  if (canvas.width !== pixelWidth || canvas.height !== pixelHeight)
+    Object.assign(canvas, { width: pixelWidth, height: pixelHeight });
+  const context = canvas.getContext('2d');
+  context?.setTransform(scale, 0, 0, scale, 0, 0);
+  context?.clearRect(0, 0, width, height);
+  if (context) context.textBaseline = 'middle';
 }

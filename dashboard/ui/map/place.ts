@@ -40,24 +40,29 @@ export function placeAt(
 
 /** Returns the position after a key press. Up and down go from row to row, left and right from cell to cell. */
 export function step(key: string, from: Place | undefined, { rows }: MapRows): Place | undefined {
-  const last = rows.length - 1;
-  if (last < 0) return undefined;
+  const lastRow = rows.length - 1;
+  if (lastRow < 0) return undefined;
   const { row, cell } = from ?? { row: -1, cell: -1 };
-  const within = (next: number): Place => ({ row: Math.max(0, Math.min(last, next)), cell: -1 });
-  const sideways = (by: number): Place => {
-    const at = Math.max(0, row);
-    return { row: at, cell: Math.max(-1, Math.min((rows[at]?.count ?? 0) - 1, cell + by)) };
+  const toRow = (index: number): Place => ({ row: clamp(index, 0, lastRow), cell: -1 });
+  const toCell = (index: number): Place => {
+    const currentRow = Math.max(0, row);
+    const lastCell = (rows[currentRow]?.count ?? 0) - 1;
+    return { row: currentRow, cell: clamp(index, -1, lastCell) };
   };
   return {
-    ArrowDown: within(row + 1),
-    ArrowUp: within(row - 1),
-    ArrowRight: sideways(1),
-    ArrowLeft: sideways(-1),
-    Home: within(0),
-    End: within(last),
+    ArrowDown: toRow(row + 1),
+    ArrowUp: toRow(row - 1),
+    ArrowRight: toCell(cell + 1),
+    ArrowLeft: toCell(cell - 1),
+    Home: toRow(0),
+    End: toRow(lastRow),
   }[key];
 }
 
+const clamp = (value: number, min: number, max: number): number =>
+  Math.max(min, Math.min(max, value));
+
+/** The description of each task state, indexed by its `cellState` value. */
 const stateWords = [
   'running',
   'running the new version',
@@ -84,7 +89,7 @@ export function describePlace(
   const row = rows[at.row];
   if (!row) return { name: '', words: '' };
   const cell = row.cells[at.cell];
-  if (cell !== undefined && at.cell >= 0) return ofCell(state, cell, now);
+  if (cell !== undefined && at.cell >= 0) return describeCell(state, cell, now);
   const node = by === 'node' ? state.nodes[row.key] : undefined;
   if (!node) return { name: row.label, words: many(row.count, 'task') };
   const load = state.load.get(row.key);
@@ -100,7 +105,7 @@ export function describePlace(
   return { name: row.label, words: words.filter(Boolean).join(', ') };
 }
 
-function ofCell(state: State, cell: number, now: number): PlaceDescription {
+function describeCell(state: State, cell: number, now: number): PlaceDescription {
   const { cells, services, nodes } = state;
   const taskState = cells.state[cell] ?? cellState.runs;
   const service = services[cells.service[cell] ?? -1];
@@ -109,8 +114,10 @@ function ofCell(state: State, cell: number, now: number): PlaceDescription {
     taskState === cellState.last ? (service?.update?.from ?? service?.image) : service?.image;
   // A global service's task has slot 0, and its name already includes the node.
   const nameIncludesNode = (cells.slot[cell] ?? 0) === 0;
+  const showsNode = node && !nameIncludesNode && taskState !== cellState.lost;
+  const onNode = showsNode ? ` on ${node.name}` : '';
   const words = [
-    `${stateWords[taskState]}${node && !nameIncludesNode && taskState !== cellState.lost ? ` on ${node.name}` : ''}`,
+    `${stateWords[taskState]}${onNode}`,
     image !== undefined && `tag ${tagOf(image)}`,
     duration(now - (cells.since[cell] ?? 0) * 1000),
   ];

@@ -1,4 +1,7 @@
-/** Describes past events: changes by users, and failures. */
+/**
+ * Describes past events: changes by users, and failures. `eventLinesOf` builds the list of recent events, and `failuresOf` and `outagesOf`
+ * compute the marks on the timeline. All of them take the events newest first.
+ */
 
 import type { PastEvent } from '../../model/protocol.ts';
 import type { View } from '../address.ts';
@@ -63,15 +66,14 @@ export function eventLinesOf(events: readonly PastEvent[], state: State): readon
   for (const event of events) {
     const line = eventLineOf(event, nameOf);
     if (!line) continue;
-    const tag = event.kind === 'service' ? changedImage(event) : undefined;
-    const isFailure = event.kind === 'task';
-    // Failures are grouped by their service, and image updates by the new tag and their author. Other events get a line each.
-    const key =
-      tag === undefined ? `${event.kind} ${event.id}` : `→ ${tag} ${event.by} ${event.via}`;
-    const name = isFailure ? line.words : nameOf(event);
-    const group = isFailure || tag !== undefined ? groups.get(key) : undefined;
-    const within = isFailure ? SAME_FAILURE_MS : SAME_CHANGE_MS;
-    if (!group || group.at - event.at > within) {
+    const grouping = groupingOf(event, line, nameOf);
+    if (!grouping) {
+      lines.push(line);
+      continue;
+    }
+    const { key, name, withinMs, tag } = grouping;
+    const group = groups.get(key);
+    if (!group || group.at - event.at > withinMs) {
       groups.set(key, { place: lines.length, names: new Set([name]), count: 1, at: event.at });
       lines.push(line);
       continue;
@@ -79,13 +81,39 @@ export function eventLinesOf(events: readonly PastEvent[], state: State): readon
     group.names.add(name);
     group.count += 1;
     group.at = event.at;
-    // A line for several updated services loses its link (`view`), which would lead to only one of them.
-    const { view, ...first } = lines[group.place] ?? line;
-    lines[group.place] = isFailure
-      ? { ...first, words: failuresIn(group, nameOf(event)), ...(view && { view }) }
-      : { ...first, words: `${listed(group.names)} → ${tag}` };
+    const groupLine = lines[group.place] ?? line;
+    lines[group.place] =
+      tag === undefined
+        ? { ...groupLine, words: failuresIn(group, nameOf(event)) }
+        : lineOfUpdates(groupLine, group, tag);
   }
   return lines;
+}
+
+/** Which events may share a line: those with the same `key`, at most `withinMs` apart. */
+interface Grouping {
+  readonly key: string;
+  readonly withinMs: number;
+  /** What the event adds to its group's `names`. */
+  readonly name: string;
+  /** The new image tag of an update; absent for a failure. */
+  readonly tag?: string;
+}
+
+/** Groups failures by their service, and image updates by the new tag and their author. Returns undefined for other events. */
+function groupingOf(event: PastEvent, line: EventLine, nameOf: Names): Grouping | undefined {
+  if (event.kind === 'task')
+    return { key: `task ${event.id}`, withinMs: SAME_FAILURE_MS, name: line.words };
+  const tag = event.kind === 'service' ? changedImage(event) : undefined;
+  if (tag === undefined) return undefined;
+  const key = `→ ${tag} ${event.by} ${event.via}`;
+  return { key, withinMs: SAME_CHANGE_MS, name: nameOf(event), tag };
+}
+
+/** Returns the line for several updated services. It has no link (`view`), which would lead to only one of them. */
+function lineOfUpdates(first: EventLine, group: Group, tag: string): EventLine {
+  const { view: _, ...line } = first;
+  return { ...line, words: `${listed(group.names)} → ${tag}` };
 }
 
 function failuresIn({ names, count }: Group, service: string): string {
@@ -100,21 +128,14 @@ function listed(names: ReadonlySet<string>): string {
 }
 
 /** Returns the new image tag if the event is an update that has changed the image. */
-const changedImage = ({ action, image, previousImage }: PastEvent): string | undefined =>
-  action === 'updated' &&
-  image !== undefined &&
-  previousImage !== undefined &&
-  image !== previousImage
-    ? tagOf(image)
-    : undefined;
+function changedImage({ action, image, previousImage }: PastEvent): string | undefined {
+  if (action !== 'updated' || image === undefined || previousImage === undefined) return undefined;
+  return image === previousImage ? undefined : tagOf(image);
+}
 
+/** Returns an event's line, or undefined if the event is not worth showing. */
 function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
-  // The remaining kinds are secrets and configs.
-  const describe =
-    { service: describeServiceEvent, node: describeNodeEvent, task: describeTaskEvent }[
-      event.kind as 'service'
-    ] ?? describeSecretOrConfigEvent;
-  const description = describe(event, nameOf(event));
+  const description = describeEvent(event, nameOf(event));
   if (description === undefined) return undefined;
   const { at, by, via, kind, id } = event;
   // A task's event has the ID of its service, so its line links to the service.
@@ -131,6 +152,13 @@ function eventLineOf(event: PastEvent, nameOf: Names): EventLine | undefined {
   };
 }
 
+function describeEvent(event: PastEvent, name: string): string | undefined {
+  if (event.kind === 'service') return describeServiceEvent(event, name);
+  if (event.kind === 'node') return describeNodeEvent(event, name);
+  if (event.kind === 'task') return describeTaskEvent(event, name);
+  return describeSecretOrConfigEvent(event, name);
+}
+
 function describeServiceEvent(event: PastEvent, name: string): string | undefined {
   const { action, replicas, previousReplicas, by, words = action } = event;
   if (action !== 'updated') return `${name} ${action}`;
@@ -138,7 +166,7 @@ function describeServiceEvent(event: PastEvent, name: string): string | undefine
   if (tag !== undefined) return `${name} → ${tag}`;
   if (replicas !== undefined && previousReplicas !== undefined && replicas !== previousReplicas)
     return `${name}: ${previousReplicas} → ${replicas} tasks`;
-  // only changes by users, not natswarm's notes on the progress of updates
+  // Only changes by users are shown, not natswarm's own notes on the progress of an update.
   return by === undefined ? undefined : `${name}: ${words}`;
 }
 
@@ -163,7 +191,8 @@ function describeTaskEvent(
   name: string,
 ): string | undefined {
   if (action !== 'failed' && action !== 'rejected') return undefined;
-  const task = slot ? `${name}.${slot}` : node === undefined ? name : `a task of ${name}`;
+  const nameWithoutSlot = node === undefined ? name : `a task of ${name}`;
+  const task = slot ? `${name}.${slot}` : nameWithoutSlot;
   if (exitCode !== undefined && exitCode !== 0) return `${task} failed with exit code ${exitCode}`;
   if (error === undefined) return `${task} ${action}`;
   return `${task} ${action}: ${error.slice(0, ERROR_MAX)}${error.length > ERROR_MAX ? ' …' : ''}`;
@@ -205,15 +234,17 @@ export function outagesOf(
   for (const event of events) {
     const { kind, id, action, previousState, at } = event;
     if (kind !== 'node') continue;
+    const wentDown = isDown(action) && !isDown(previousState);
+    const cameUp = !isDown(action) && isDown(previousState);
     if (action === 'created') ends.delete(id);
-    else if (isDown(action) && !isDown(previousState)) {
+    else if (wentDown) {
       outages.push({ from: at, to: ends.get(id)?.at ?? now });
       ends.delete(id);
-    } else if (action === 'removed' || (!isDown(action) && isDown(previousState)))
-      ends.set(id, event);
+    } else if (action === 'removed' || cameUp) ends.set(id, event);
   }
-  return [
-    ...outages,
-    ...[...ends.values()].filter(isBack).map(({ at }) => ({ from: since, to: at })),
-  ];
+  // An end without a beginning belongs to an outage that began before the oldest event.
+  const earlierOutages = [...ends.values()]
+    .filter(isBack)
+    .map(({ at }) => ({ from: since, to: at }));
+  return [...outages, ...earlierOutages];
 }

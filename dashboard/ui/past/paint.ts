@@ -55,13 +55,13 @@ function paintChanges(pen: Pen, { changes, width, now }: StripScene, x: X): void
   for (const { at, words } of changes) {
     if (now - at > DAY) break;
     const mid = x(at);
-    const { on, inks } = pen;
-    on.fillStyle = inks.change;
-    on.beginPath();
-    on.moveTo(mid - 4, LINE - 8);
-    on.lineTo(mid + 4, LINE - 8);
-    on.lineTo(mid, LINE - 1);
-    on.fill();
+    const { context, inks } = pen;
+    context.fillStyle = inks.change;
+    context.beginPath();
+    context.moveTo(mid - 4, LINE - 8);
+    context.lineTo(mid + 4, LINE - 8);
+    context.lineTo(mid, LINE - 1);
+    context.fill();
     const short = words.length > 34 ? `${words.slice(0, 32)}…` : words;
     const labelWidth = pen.widthOf(short, 11);
     const right = Math.min(mid + labelWidth / 2, width - RIGHT, lastLabelLeft - 12);
