@@ -70,6 +70,7 @@ export function crossSignBody({ certPem, keyPem }: RootMaterial): string {
 /** The name attributes that CFSSL supports. A root whose name has others gets no acceptable cross-signed certificate. */
 const nameParts = ['C', 'ST', 'L', 'O', 'OU'] as const;
 
+/** Converts a subject from Node's format, one `KEY=value` on each line, to CFSSL's. */
 function subjectOf(text: string): object {
   const parts = text.split('\n').map((line) => {
     const [key = '', ...value] = line.split('=');
@@ -83,13 +84,13 @@ function subjectOf(text: string): object {
 
 /** Reads the certificate from CFSSL's response, unchecked. Throws `external-ca`. */
 export function certificateIn(response: string): string {
-  let read: unknown;
+  let parsed: unknown;
   try {
-    read = JSON.parse(response);
+    parsed = JSON.parse(response);
   } catch (cause) {
     throw new PkiError('external-ca', 'the answer is not JSON', { cause });
   }
-  const { success, result, errors } = (read ?? {}) as {
+  const { success, result, errors } = (parsed ?? {}) as {
     readonly success?: unknown;
     readonly result?: { readonly certificate?: unknown } | null;
     readonly errors?: readonly { readonly message?: unknown }[] | null;
@@ -132,8 +133,10 @@ function checkNames({ x509 }: Certificate, wanted: readonly string[]): void {
   const has = (name: string): boolean =>
     x509.checkHost(name, { subject: 'never', wildcards: false }) !== undefined;
   for (const name of wanted) if (!has(name)) throw refuse(`without the name ${name}`);
-  for (const name of dnsNames('', 'manager').concat(Object.values(roleUnits)))
-    if (name !== '' && !wanted.includes(name) && has(name)) throw refuse(`with the name ${name}`);
+  const reservedNames = dnsNames('', 'manager').concat(Object.values(roleUnits));
+  // The empty name stands for the node ID, which is not reserved.
+  const forbiddenNames = reservedNames.filter((name) => name !== '' && !wanted.includes(name));
+  for (const name of forbiddenNames) if (has(name)) throw refuse(`with the name ${name}`);
 }
 
 /** Returns a cross-signed certificate if it has the new root's name and key, is a CA's, and is signed by the old root. Otherwise throws. */
@@ -158,7 +161,7 @@ export function acceptCrossSigned(
 }
 
 /** Tries one URL after the other until a result is accepted. Rejects with the last error. */
-async function firstOf(
+async function signAtFirstWorkingUrl(
   client: CfsslClient,
   urls: readonly string[],
   body: string,
@@ -186,7 +189,7 @@ export async function signExternally(
   report: CfsslReport = () => undefined,
 ): Promise<string> {
   const client = connect(signing.trustedRootsPem);
-  const leaf = await firstOf(client, signing.urls, signBody(request), report, (pem) =>
+  const leaf = await signAtFirstWorkingUrl(client, signing.urls, signBody(request), report, (pem) =>
     acceptExternal(pem, request, signing.rootCertPem, nowMs()),
   );
   const { intermediatePem } = signing;
@@ -209,12 +212,16 @@ export async function queryExternalCa(
   const { newRoot } = query;
   try {
     const client = connect(rootPem);
-    // each failure has been reported
-    const certPem = await firstOf(client, urls, crossSignBody(newRoot), report, (pem) =>
-      acceptCrossSigned(pem, rootPem, newRoot.certPem, nowMs()),
+    const certPem = await signAtFirstWorkingUrl(
+      client,
+      urls,
+      crossSignBody(newRoot),
+      report,
+      (pem) => acceptCrossSigned(pem, rootPem, newRoot.certPem, nowMs()),
     );
     return { certPem };
   } catch {
+    // The failure of each URL has already been passed to `report`.
     return 'failed';
   }
 }

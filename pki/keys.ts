@@ -1,5 +1,10 @@
+/**
+ * Generates, imports and checks keys. An SPKI (SubjectPublicKeyInfo) is the DER encoding of a public key with its algorithm. Public keys
+ * come from machines that are not trusted yet, so only a few well-known kinds are accepted.
+ */
+
 import { createECDH, createPrivateKey, createPublicKey, type KeyObject, verify } from 'node:crypto';
-import { type Asn1, nul, oid, readChildren, readDer, seq, tags } from './der.ts';
+import { type Asn1, type Der, nul, oid, readChildren, readDer, seq, tags } from './der.ts';
 import { PkiError } from './errors.ts';
 
 /** DER content of the identifiers that stand in a SubjectPublicKeyInfo. */
@@ -53,37 +58,48 @@ export function spkiOf(key: KeyObject): Buffer {
  * uncompressed point (all that Go's TLS reads), or RSA of 2048–8192 bits. Throws `bad-key` or `bad-der`.
  */
 export function acceptPublicKey(spki: Uint8Array): KeyObject {
-  return isEcKey(spki) ? importSpki(spki) : acceptRsa(importSpki(spki));
+  const algorithm = acceptAlgorithm(spki);
+  const key = importSpki(spki);
+  return algorithm === 'rsa' ? acceptRsa(key) : key;
 }
 
 /** Returns a key's SubjectPublicKeyInfo if the key is allowed in a node's certificate. Throws `bad-key` or `bad-der`. */
 export function acceptedSpki(key: KeyObject): Buffer {
   const spki = spkiOf(key);
-  if (!isEcKey(spki)) acceptRsa(key);
+  if (acceptAlgorithm(spki) === 'rsa') acceptRsa(key);
   return spki;
 }
 
-/** Returns true for an EC key in an accepted form, and false for an RSA key. Throws `bad-key` for any other. */
-function isEcKey(spki: Uint8Array): boolean {
+/** Returns a key's algorithm. Throws `bad-key` unless it is an RSA key, or an EC key in an accepted form. */
+function acceptAlgorithm(spki: Uint8Array): 'ec' | 'rsa' {
   const [algorithm, bitString] = readChildren(readDer(spki), tags.sequence);
   if (algorithm === undefined || bitString?.tag !== tags.bitString) throw badKey('malformed key');
   const [kind, parameters] = readChildren(algorithm, tags.sequence);
   const kindHex = kind?.content.toString('hex');
-  if (kindHex === oidHex.ecPublicKey) {
-    // Parameters spelled out could name any curve; only an identifier is taken.
-    const curve = parameters?.tag === tags.oid ? parameters.content.toString('hex') : undefined;
-    const pointBytes = curve === oidHex.p256 ? 65 : curve === oidHex.p384 ? 97 : undefined;
-    if (pointBytes === undefined) throw badKey('curve must be P-256 or P-384');
-    const point = bitString.content;
-    // The first byte counts the bit string's unused bits. The second is 4 for an uncompressed point.
-    if (point.length !== pointBytes + 1 || point[0] !== 0 || point[1] !== 4)
-      throw badKey('the point must be uncompressed');
-    return true;
-  }
-  if (kindHex !== oidHex.rsaEncryption) throw badKey('the key must be EC or RSA');
-  return false;
+  if (kindHex === oidHex.rsaEncryption) return 'rsa';
+  if (kindHex !== oidHex.ecPublicKey) throw badKey('the key must be EC or RSA');
+  acceptEcPoint(parameters, bitString.content);
+  return 'ec';
 }
 
+/** The length of an uncompressed point on each accepted curve. */
+const pointBytesByCurve: ReadonlyMap<string, number> = new Map([
+  [oidHex.p256, 65],
+  [oidHex.p384, 97],
+]);
+
+/** Throws `bad-key` unless the parameters name an accepted curve, and the bit string holds an uncompressed point of its size. */
+function acceptEcPoint(parameters: Der | undefined, bitString: Buffer): void {
+  // Explicit parameters could describe any curve, so only a curve's identifier is accepted.
+  const curve = parameters?.tag === tags.oid ? parameters.content.toString('hex') : '';
+  const pointBytes = pointBytesByCurve.get(curve);
+  if (pointBytes === undefined) throw badKey('curve must be P-256 or P-384');
+  // The first byte counts the bit string's unused bits. The second is 4 for an uncompressed point.
+  if (bitString.length !== pointBytes + 1 || bitString[0] !== 0 || bitString[1] !== 4)
+    throw badKey('the point must be uncompressed');
+}
+
+/** Returns an RSA key if its size and exponent are within the limits. Throws `bad-key` otherwise. */
 function acceptRsa(key: KeyObject): KeyObject {
   const { modulusLength = 0, publicExponent = 0n } = key.asymmetricKeyDetails ?? {};
   if (modulusLength < rsaBitsMin || modulusLength > rsaBitsMax)

@@ -40,7 +40,7 @@ Object.assign(acme.axios.defaults, { timeout: 20_000, maxContentLength: 2 ** 20 
 acme.axios.interceptors.request.clear();
 acme.axios.interceptors.response.clear();
 acme.axios.interceptors.request.use(async (request) => {
-  // The only HEAD requests are those for nonces.
+  // The only HEAD requests are those for nonces. Each one reserves the next free time, and waits for it.
   if (request.method !== 'head') return request;
   const waitMs = Math.max(0, nextNonceAt - performance.now());
   nextNonceAt = performance.now() + waitMs + nonceEveryMs;
@@ -52,18 +52,22 @@ acme.axios.interceptors.response.use(async (response) => {
   const { type = '', detail = `status ${status}` } = (data || {}) as AcmeProblem;
   // The library itself repeats a request whose nonce was rejected.
   if (status < 400 || type.endsWith(':badNonce')) return response;
-  const after = String(headers['retry-after']);
-  // Retry-After is either a number of seconds or a date.
-  const waitMs = Number(after) * 1_000 || Date.parse(after) - Date.now();
+  const waitMs = retryAfterMs(String(headers['retry-after']));
+  const isOverloaded = status === 503;
+  const isLongWait = waitMs > pauses.maxMs;
+  // The number of retries so far is stored in the request's configuration.
   const { repeats = 0 } = config as { repeats?: number };
-  const isLong = waitMs > pauses.maxMs;
-  if (status === 503 && !isLong && repeats < pauses.countMax) {
+  if (isOverloaded && !isLongWait && repeats < pauses.countMax) {
     await sleep(waitMs > 0 ? waitMs : pauses.firstMs);
     return acme.axios.request(Object.assign(config, { repeats: repeats + 1 }));
   }
-  const isLimit = status === 429 || (status === 503 && isLong);
-  throw new Refusal({ type: isLimit ? 'rateLimited' : type, detail, waitMs });
+  const isRateLimited = status === 429 || (isOverloaded && isLongWait);
+  throw new Refusal({ type: isRateLimited ? 'rateLimited' : type, detail, waitMs });
 });
+
+/** Converts a Retry-After header, which is a number of seconds or a date, to ms. Returns NaN for any other text. */
+const retryAfterMs = (header: string): number =>
+  Number(header) * 1_000 || Date.parse(header) - Date.now();
 
 const problemOf = (error: unknown): AcmeProblem =>
   error instanceof Refusal ? error.problem : { detail: errorText(error) };
