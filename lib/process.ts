@@ -71,20 +71,15 @@ export function startProcess(
   scope?.throwIfAborted();
   const [program = '', ...args] = isBound ? boundCommand(command, process.pid) : command;
   const child = spawn(program, args, options);
-  // the exit code explains a broken pipe
+  // Errors of the pipes are ignored, because the exit code explains a broken pipe. `ended` reports a failure to start.
   for (const emitter of [child, ...(child.stdio ?? [])]) emitter?.on('error', () => undefined);
   const kill = (): void => {
     child.kill(options.killSignal ?? 'SIGKILL');
-    // its own children may keep the pipe open
+    // The process's own children may keep the pipe open, so it is closed from this end.
     child.stdout?.destroy();
   };
   if (endsAtExit) killAtExit(child, options);
-  let stderrTail = '';
-  child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
-    if (giveUpOn?.test(stderrTail)) return;
-    stderrTail = tailWith(stderrTail, chunk, stderrMax);
-    if (giveUpOn?.test(stderrTail)) kill();
-  });
+  const stderrTail = collectStderr(child, { stderrMax, giveUpOn }, kill);
   let isTimedOut = false;
   const expire = (): void => {
     isTimedOut = true;
@@ -101,12 +96,29 @@ export function startProcess(
       return {
         code: child.exitCode,
         signal: child.signalCode,
-        stderr: stderrTail.trim(),
+        stderr: stderrTail().trim(),
         isTimedOut,
       };
     });
+  // Callers need not await `ended`, so its rejection must not count as unhandled.
   ended.catch(() => undefined);
   return Object.assign(child as ChildProcessWithoutNullStreams, { ended });
+}
+
+/** Collects the end of the error output, and returns a function that reads it. Once it matches `giveUpOn`, `kill` is called. */
+function collectStderr(
+  child: ChildProcess,
+  { stderrMax, giveUpOn }: { stderrMax: number | undefined; giveUpOn: RegExp | undefined },
+  kill: () => void,
+): () => string {
+  let tail = '';
+  child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
+    const hasGivenUp = giveUpOn?.test(tail);
+    if (hasGivenUp) return;
+    tail = tailWith(tail, chunk, stderrMax);
+    if (giveUpOn?.test(tail)) kill();
+  });
+  return () => tail;
 }
 
 export interface Outcome extends Exit {

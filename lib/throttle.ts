@@ -1,7 +1,10 @@
 import { backoffMs } from './async.ts';
 import type { Report } from './report.ts';
 
-// Rate limits for log messages.
+// Rate limits for log messages. `boundedReport` wraps a logger with the first two of these:
+// - `Throttle` limits how often each kind of warning is logged.
+// - `Repeats` logs the failures of a retried operation with growing pauses. The failures up to the next success are a "series".
+// - `Lasting` tells a caller whether a problem has lasted long enough to be reported.
 
 export interface ThrottleOptions {
   /** How many events of one kind may pass at once. */
@@ -14,17 +17,17 @@ export interface ThrottleOptions {
 
 interface Bucket {
   /** The tokens in the bucket: how many events may pass now. */
-  left: number;
+  tokens: number;
   /** When the bucket was last refilled, ms. */
-  at: number;
+  refilledAt: number;
   /** The number of events that were suppressed since the last one that passed. */
-  held: number;
+  suppressed: number;
 }
 
 /** A token bucket for each kind of event, so that unauthenticated clients cannot fill a disk with logs. `nowMs` must not go back. */
 export class Throttle {
   readonly #options: ThrottleOptions;
-  readonly #kinds = new Map<string, Bucket>();
+  readonly #buckets = new Map<string, Bucket>();
 
   constructor(options: ThrottleOptions) {
     this.#options = options;
@@ -33,33 +36,36 @@ export class Throttle {
   /** Counts an event. Returns undefined if it is suppressed, and otherwise how many were suppressed since the last one that passed. */
   pass(name: string, nowMs: number): number | undefined {
     const { burst, perS } = this.#options;
-    const kind = this.#kind(name, nowMs);
-    kind.left = Math.min(burst, kind.left + ((nowMs - kind.at) / 1_000) * perS);
-    kind.at = nowMs;
-    if (kind.left < 1) {
-      kind.held += 1;
+    const bucket = this.#bucketOf(name, nowMs);
+    bucket.tokens = Math.min(burst, bucket.tokens + ((nowMs - bucket.refilledAt) / 1_000) * perS);
+    bucket.refilledAt = nowMs;
+    if (bucket.tokens < 1) {
+      bucket.suppressed += 1;
       return undefined;
     }
-    kind.left -= 1;
-    const { held } = kind;
-    kind.held = 0;
-    return held;
+    bucket.tokens -= 1;
+    const { suppressed } = bucket;
+    bucket.suppressed = 0;
+    return suppressed;
   }
 
-  #kind(name: string, nowMs: number): Bucket {
+  /** Returns a kind's bucket, and creates it if necessary. Kinds beyond `kindsMax` share the bucket ''. */
+  #bucketOf(name: string, nowMs: number): Bucket {
     const { burst, kindsMax } = this.#options;
-    const key = this.#kinds.has(name) || this.#kinds.size < kindsMax ? name : '';
-    const known = this.#kinds.get(key) ?? { left: burst, at: nowMs, held: 0 };
-    this.#kinds.set(key, known);
-    return known;
+    const key = this.#buckets.has(name) || this.#buckets.size < kindsMax ? name : '';
+    const bucket = this.#buckets.get(key) ?? { tokens: burst, refilledAt: nowMs, suppressed: 0 };
+    this.#buckets.set(key, bucket);
+    return bucket;
   }
 }
 
 interface Attempts {
+  /** Failures before this time are suppressed, ms. */
   nextAt: number;
+  /** The number of failures that were reported. */
   reports: number;
-  /** The number held back since the last report. */
-  held: number;
+  /** The number of failures that were suppressed since the last report. */
+  suppressed: number;
 }
 
 /** First and longest pause between two reports of one repeated attempt, ms. */
@@ -74,26 +80,26 @@ export class Repeats {
   /** Counts a failure. Returns undefined if it is suppressed, and otherwise how many were suppressed since the last report. */
   pass(name: string, nowMs: number): number | undefined {
     const key = this.#series.has(name) || this.#series.size < seriesMax ? name : '';
-    const known = this.#series.get(key);
-    if (known === undefined || nowMs > known.nextAt + 2 * pauses.maxMs) {
-      this.#series.set(key, { nextAt: nowMs + pauses.firstMs, reports: 1, held: 0 });
+    const attempts = this.#series.get(key);
+    if (attempts === undefined || nowMs > attempts.nextAt + 2 * pauses.maxMs) {
+      this.#series.set(key, { nextAt: nowMs + pauses.firstMs, reports: 1, suppressed: 0 });
       return 0;
     }
-    if (nowMs < known.nextAt) {
-      known.held += 1;
+    if (nowMs < attempts.nextAt) {
+      attempts.suppressed += 1;
       return undefined;
     }
-    const { held } = known;
-    known.nextAt = nowMs + backoffMs(pauses, ++known.reports);
-    known.held = 0;
-    return held;
+    const { suppressed } = attempts;
+    attempts.nextAt = nowMs + backoffMs(pauses, ++attempts.reports);
+    attempts.suppressed = 0;
+    return suppressed;
   }
 
   /** Ends a series after a success. Returns how many failures were suppressed, or undefined if none was reported since the last success. */
   end(name: string): number | undefined {
-    const held = this.#series.get(name)?.held;
+    const suppressed = this.#series.get(name)?.suppressed;
     this.#series.delete(name);
-    return held;
+    return suppressed;
   }
 }
 
@@ -102,17 +108,17 @@ const lastingMs = { after: 30_000, quiet: 30_000 } as const;
 
 /** Distinguishes lasting problems from short ones. The caller gives the time, ms, which must not go back. */
 export class Lasting {
-  readonly #seen = new Map<string, { readonly since: number; last: number }>();
+  readonly #seen = new Map<string, { readonly since: number; lastAt: number }>();
 
   /** Records an occurrence of a problem, and reports whether it is lasting. Kinds are never forgotten, so there must be few of them. */
   isLasting(kind: string, nowMs: number): boolean {
-    const known = this.#seen.get(kind);
-    if (known === undefined || nowMs > known.last + lastingMs.quiet) {
-      this.#seen.set(kind, { since: nowMs, last: nowMs });
+    const period = this.#seen.get(kind);
+    if (period === undefined || nowMs > period.lastAt + lastingMs.quiet) {
+      this.#seen.set(kind, { since: nowMs, lastAt: nowMs });
       return false;
     }
-    known.last = nowMs;
-    return nowMs >= known.since + lastingMs.after;
+    period.lastAt = nowMs;
+    return nowMs >= period.since + lastingMs.after;
   }
 }
 
@@ -135,14 +141,15 @@ export const warningsMax = { burst: 30, perS: 1, kindsMax: 256 } as const;
 export function boundedReport(report: Report, series: Series, now: () => number): Report {
   const warnings = new Throttle(warningsMax);
   const repeats = new Repeats();
-  const suppressed = (event: string, fields: object, isWarning: boolean): number | undefined => {
-    const tried = series.successes[event];
-    if (tried !== undefined) return repeats.end(tried);
+  // Counts the event. Returns undefined if it is suppressed, and otherwise how many were suppressed before it.
+  const pass = (event: string, fields: object, isWarning: boolean): number | undefined => {
+    const failureEvent = series.successes[event];
+    if (failureEvent !== undefined) return repeats.end(failureEvent);
     if (event in series.tries) return repeats.pass(seriesOf(series, event, fields), now());
     return isWarning ? warnings.pass(event, now()) : 0;
   };
   return (event, fields, level = 'info') => {
-    const suppressedCount = suppressed(event, fields, level === 'warn');
+    const suppressedCount = pass(event, fields, level === 'warn');
     if (suppressedCount === undefined) return;
     report(
       event,
@@ -152,6 +159,7 @@ export function boundedReport(report: Report, series: Series, now: () => number)
   };
 }
 
+/** Returns the name of a failure's series: the event, followed by the ID of its object if it has one. */
 function seriesOf({ tries }: Series, event: string, fields: object): string {
   const value = (fields as Readonly<Record<string, unknown>>)[tries[event] ?? ''];
   return typeof value === 'string' ? `${event} ${value}` : event;

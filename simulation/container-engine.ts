@@ -71,7 +71,13 @@ const dynamicPortMin = 32_768;
 
 const unavailableError = (): EngineError => new EngineError('the engine is unavailable', true);
 
-/** A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent. */
+/**
+ * A container engine in memory. It outlives its executors (`simulatedExecutor`), as a real one outlives the agent.
+ *
+ * Tests use the first group of methods to inject faults. The engine can be *down*, so that calls fail, or it can *hang*, so that calls
+ * wait. Containers keep running in both cases. Executors use the second group: the `…Now` methods change a container at once, and `call`
+ * wraps them with latency and those faults.
+ */
 export class SimulatedEngine {
   /** How often each task's container was started. More than once is a bug in the code that drives the engine. */
   readonly starts = new Map<string, number>();
@@ -88,9 +94,9 @@ export class SimulatedEngine {
   /** Increases whenever the engine goes down, comes up or resumes, so that a checker can notice an outage between two samples. */
   comebacks = 0;
   /** The calls that a hanging engine completes when it resumes. */
-  readonly #held = new Set<() => void>();
+  readonly #hangingCalls = new Set<() => void>();
   /** One counter from which container IDs, process IDs and dynamic ports are derived. */
-  #count = 0;
+  #serial = 0;
 
   constructor(options: SimulatedEngineOptions) {
     this.#options = options;
@@ -123,9 +129,9 @@ export class SimulatedEngine {
   resume(): void {
     this.#hangs = false;
     this.comebacks += 1;
-    const held = [...this.#held];
-    this.#held.clear();
-    for (const resumeCall of held) resumeCall();
+    const calls = [...this.#hangingCalls];
+    this.#hangingCalls.clear();
+    for (const resumeCall of calls) resumeCall();
     if (this.#isUp) this.#wakeAll();
   }
 
@@ -139,30 +145,30 @@ export class SimulatedEngine {
     const waiting = [...this.#whenUp];
     this.#whenUp.clear();
     for (const wake of waiting) wake();
-    for (const container of this.#containers.values()) this.#changed(container);
+    for (const container of this.#containers.values()) this.#notifyWatchers(container);
   }
 
   /** Simulates a power failure: every container exits but still exists. The engine stays down. */
   powerOff(): void {
     this.down();
-    for (const container of this.#containers.values()) this.#end(container, killed);
+    for (const container of this.#containers.values()) this.#exit(container, killed);
   }
 
   /** Makes a running container exit by itself with this code. */
   crash(taskId: string, exitCode: number): void {
-    this.#end(this.#requireContainer(taskId), exitCode);
+    this.#exit(this.#requireContainer(taskId), exitCode);
   }
 
   exhaustMemory(taskId: string): void {
     const container = this.#requireContainer(taskId);
     container.outOfMemory = true;
-    this.#end(container, killed);
+    this.#exit(container, killed);
   }
 
   setHealth(taskId: string, health: 'healthy' | 'unhealthy'): void {
     const container = this.#requireContainer(taskId);
     container.health = health;
-    this.#changed(container);
+    this.#notifyWatchers(container);
   }
 
   /** Removes a container without the agent's knowledge, as `docker rm -f` would. */
@@ -174,7 +180,7 @@ export class SimulatedEngine {
     const container = this.#requireContainer(taskId);
     const data = new TextEncoder().encode(`${text}\n`);
     container.log.push({ stream, data });
-    this.#changed(container);
+    this.#notifyWatchers(container);
   }
 
   // ------------------------------------------- the engine's side of the calls
@@ -236,7 +242,7 @@ export class SimulatedEngine {
       scope?.addEventListener('abort', abort, { once: true });
       const respond = (): void => {
         if (this.#hangs) {
-          this.#held.add(respond);
+          this.#hangingCalls.add(respond);
           return;
         }
         scope?.removeEventListener('abort', abort);
@@ -256,14 +262,14 @@ export class SimulatedEngine {
   createNow(task: Task, imageId?: string): Container | EngineError {
     const image = task.spec.ContainerSpec.Image;
     if (this.missingImages.has(image)) return new EngineError(`No such image: ${image}`, false);
-    const known = this.#containers.get(task.id);
-    if (known !== undefined) return known;
+    const existing = this.#containers.get(task.id);
+    if (existing !== undefined) return existing;
     const program = this.#options.program?.(task, imageId) ?? {};
-    this.#count += 1;
+    this.#serial += 1;
     const container: Container = {
       id: this.#options.hasDistinctIds
-        ? createHash('sha256').update(`${task.id} ${this.#count}`).digest('hex')
-        : this.#count.toString(16).padStart(64, '0'),
+        ? createHash('sha256').update(`${task.id} ${this.#serial}`).digest('hex')
+        : this.#serial.toString(16).padStart(64, '0'),
       task,
       program,
       ports: [],
@@ -287,17 +293,17 @@ export class SimulatedEngine {
     if (problem !== undefined)
       return new EngineError(`starting container failed: ${problem}`, false);
     this.starts.set(task.id, (this.starts.get(task.id) ?? 0) + 1);
-    this.#count += 1;
+    this.#serial += 1;
     container.state = 'running';
-    container.pid = 1_000 + this.#count;
+    container.pid = 1_000 + this.#serial;
     for (const { stream, text } of program.output ?? []) this.print(task.id, stream, text);
-    if (program.health !== undefined) this.#probe(container, program.health);
+    if (program.health !== undefined) this.#scheduleHealthResults(container, program.health);
     const { exit } = program;
     if (exit !== undefined)
       this.#after(exit.afterMs, () => {
         if (container.state !== 'running') return;
         container.outOfMemory = exit.outOfMemory === true;
-        this.#end(container, exit.code);
+        this.#exit(container, exit.code);
       });
     return undefined;
   }
@@ -308,46 +314,46 @@ export class SimulatedEngine {
     const { StopGracePeriod } = container.task.spec.ContainerSpec;
     if (container.state !== 'running') return 0;
     if (stop !== 'ignored') {
-      this.#end(container, stop);
+      this.#exit(container, stop);
       return 0;
     }
     const graceMs =
       StopGracePeriod === undefined ? stopGraceMsDefault : Math.trunc(StopGracePeriod / 1e9) * 1e3;
-    this.#after(graceMs, () => this.#end(container, killed));
+    this.#after(graceMs, () => this.#exit(container, killed));
     return graceMs;
   }
 
   killNow(taskId: string): void {
     const container = this.#containers.get(taskId);
-    if (container !== undefined) this.#end(container, killed);
+    if (container !== undefined) this.#exit(container, killed);
   }
 
   removeNow(taskId: string): void {
     const container = this.#containers.get(taskId);
     if (container === undefined) return;
-    this.#end(container, killed);
+    this.#exit(container, killed);
     container.state = 'removed';
     this.#containers.delete(taskId);
-    this.#changed(container);
+    this.#notifyWatchers(container);
   }
 
   /** Resolves at the next change of the container that the engine can report. */
   changed(container: Container, scope: AbortSignal): Promise<void> {
-    return this.#next(container.watchers, scope);
+    return this.#waitIn(container.watchers, scope);
   }
 
   /** Wakes the container's watchers after 2 s, which is the real controller's interval between two health inspections. */
   pollHealth(container: Container): void {
-    this.#after(2_000, () => this.#changed(container));
+    this.#after(2_000, () => this.#notifyWatchers(container));
   }
 
   /** Resolves as soon as the engine responds to calls. */
   ready(scope: AbortSignal): Promise<void> {
-    return this.isUp && !scope.aborted ? Promise.resolve() : this.#next(this.#whenUp, scope);
+    return this.isUp && !scope.aborted ? Promise.resolve() : this.#waitIn(this.#whenUp, scope);
   }
 
   /** Adds a callback to `wakers`, and resolves when that callback is called. Rejects if the scope aborts first. */
-  #next(wakers: Set<() => void>, scope: AbortSignal): Promise<void> {
+  #waitIn(wakers: Set<() => void>, scope: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       if (scope.aborted) return reject(abortedError());
       const abort = (): void => {
@@ -365,11 +371,12 @@ export class SimulatedEngine {
   }
 
   /** Wakes a container's watchers. An engine that is down reports nothing, so `up` wakes them all later. */
-  #changed(container: Container): void {
+  #notifyWatchers(container: Container): void {
     if (this.isUp) for (const wake of container.watchers) wake();
   }
 
-  #end(container: Container, exitCode: number): void {
+  /** Makes a running container exit, and frees its ports. */
+  #exit(container: Container, exitCode: number): void {
     if (container.state !== 'running') return;
     container.state = 'exited';
     container.exitCode = exitCode;
@@ -377,7 +384,7 @@ export class SimulatedEngine {
     // Docker reports every exited container with a health check as unhealthy.
     if (container.health !== 'none') container.health = 'unhealthy';
     for (const port of container.ports) this.#boundPorts.delete(bindingOf(port));
-    this.#changed(container);
+    this.#notifyWatchers(container);
   }
 
   /** Binds the task's host-mode ports. If a port is taken, binds nothing and returns Docker's error message. */
@@ -387,14 +394,19 @@ export class SimulatedEngine {
     if (taken !== undefined)
       return `Bind for 0.0.0.0:${taken.PublishedPort} failed: port is already allocated`;
     for (const port of wanted) {
-      const PublishedPort = port.PublishedPort || dynamicPortMin + (this.#count += 1);
+      const PublishedPort = port.PublishedPort || this.#allocateDynamicPort();
       container.ports.push({ ...port, PublishedPort });
       this.#boundPorts.add(bindingOf({ ...port, PublishedPort }));
     }
     return undefined;
   }
 
-  #probe(container: Container, health: NonNullable<Program['health']>): void {
+  #allocateDynamicPort(): number {
+    this.#serial += 1;
+    return dynamicPortMin + this.#serial;
+  }
+
+  #scheduleHealthResults(container: Container, health: NonNullable<Program['health']>): void {
     const turn = (to: 'healthy' | 'unhealthy') => (): void => {
       if (container.state === 'running') this.setHealth(container.task.id, to);
     };

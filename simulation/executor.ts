@@ -1,3 +1,8 @@
+/**
+ * The agent's `Executor` and `Controller` ports on a `SimulatedEngine`. The executor covers the engine as a whole, and a controller the
+ * container of one task. Requests go through `engine.call`, which adds latency and faults.
+ */
+
 import {
   abortedError,
   type ContainerExit,
@@ -144,8 +149,9 @@ class SimulatedController implements Controller {
     try {
       return await this.#create(scope, pinned?.id);
     } catch (error) {
-      if (!(error instanceof EngineError) || !error.message.startsWith('No such image'))
-        throw error;
+      const isImageMissing =
+        error instanceof EngineError && error.message.startsWith('No such image');
+      if (!isImageMissing) throw error;
       const result = await this.#hooks.image(this.#task, scope);
       if (result !== 'fetched')
         throw new EngineError(`${error.message}: ${fetchErrorText(result)}`, false);
@@ -155,27 +161,34 @@ class SimulatedController implements Controller {
 
   async #create(scope: AbortSignal, imageId?: string): Promise<ContainerStatus> {
     return createdOf(
-      await this.#exclusive('create', scope, () => this.#engine.createNow(this.#task, imageId)),
+      await this.#runAsPending('create', scope, () => this.#engine.createNow(this.#task, imageId)),
     );
   }
 
   async start(scope: AbortSignal): Promise<ContainerRun> {
     const container = await this.#inspect(scope);
-    if (container === undefined) throw this.#absent();
+    if (container === undefined) throw this.#noContainerError();
     if (container.state === 'created')
-      await this.#exclusive('start', scope, () => this.#engine.startNow(container));
-    // A container has started once it is healthy, or at once if it has no health check. If a container with a health check exits with
-    // an error before it is seen healthy, the start fails. Any other exit counts as a successful start, and `wait` reports the exit.
-    const run = await this.#watch(scope, (now) => {
-      if (now === undefined) throw this.#absent();
-      if (now.state === 'running')
-        return now.health === 'none' || now.health === 'healthy' ? runOf(now) : undefined;
-      const exit = this.#exitOf(now);
-      if (now.health !== 'none' && exitError(exit) !== undefined) throw new EarlyExit(exit);
-      return runOf(now);
-    });
+      await this.#runAsPending('start', scope, () => this.#engine.startNow(container));
+    const run = await this.#watch(scope, (current) => this.#runIfStarted(current));
     await this.#hooks.started(this.#task, scope);
     return run;
+  }
+
+  /**
+   * Returns the container's run if it has started, or undefined while it is still starting.
+   *
+   * A container has started once it is healthy, or at once if it has no health check. If a container with a health check exits with
+   * an error before it is seen healthy, the start fails. Any other exit counts as a successful start, and `wait` reports the exit.
+   */
+  #runIfStarted(container: Container | undefined): ContainerRun | undefined {
+    if (container === undefined) throw this.#noContainerError();
+    const hasHealthCheck = container.health !== 'none';
+    if (container.state === 'running')
+      return !hasHealthCheck || container.health === 'healthy' ? runOf(container) : undefined;
+    const exit = this.#exitOf(container);
+    if (hasHealthCheck && exitError(exit) !== undefined) throw new EarlyExit(exit);
+    return runOf(container);
   }
 
   wait(scope: AbortSignal, tolerates?: HealthVerdict): Promise<ContainerExit> {
@@ -216,7 +229,7 @@ class SimulatedController implements Controller {
   }
 
   /** Runs a create or start call as `#pending`. An aborted scope rejects at once, but the call itself continues. */
-  async #exclusive<T>(
+  async #runAsPending<T>(
     operation: 'create' | 'start',
     scope: AbortSignal,
     act: () => T | EngineError,
@@ -248,6 +261,7 @@ class SimulatedController implements Controller {
       const container = this.#engine.get(this.#task.id);
       const result = decide(container);
       if (result !== undefined || container === undefined) return result as T;
+      // A container that has exited, or is already being stopped as unhealthy, is not judged again.
       const health =
         container.state === 'running' && !this.#wasUnhealthy ? container.health : 'none';
       const isChecked = health === 'healthy' || health === 'unhealthy';
@@ -268,7 +282,7 @@ class SimulatedController implements Controller {
     return this.#wasUnhealthy ? { container, reason: 'unhealthy container' } : { container };
   }
 
-  #absent(): EngineError {
+  #noContainerError(): EngineError {
     return new NoContainer(`${this.#task.serviceName}.${this.#task.id}`);
   }
 }

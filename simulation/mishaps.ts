@@ -39,10 +39,13 @@ const isOperation = (name: string): boolean => !name.startsWith('service.');
 
 /** Returns the command's name if a request is a cluster or node command on its way to the leader, and otherwise undefined. */
 export function operationOf(subject: string, body: unknown): string | undefined {
-  const name = subject.startsWith(commandPattern)
-    ? subjects.commandName(subject)
-    : subject.endsWith(forwardVerb)
-      ? String((body as { readonly name?: unknown }).name)
-      : undefined;
+  const name = commandNameOf(subject, body);
   return name !== undefined && isOperation(name) ? name : undefined;
+}
+
+/** A command from a client has its name in the subject. One that a follower forwards to the leader has it in the body. */
+function commandNameOf(subject: string, body: unknown): string | undefined {
+  if (subject.startsWith(commandPattern)) return subjects.commandName(subject);
+  if (subject.endsWith(forwardVerb)) return String((body as { readonly name?: unknown }).name);
+  return undefined;
 }

@@ -86,9 +86,9 @@ export class SimNetwork {
     const { subject } = subscription;
     if (isWild(subject)) this.#wild.add(subscription);
     else {
-      const here = this.#exact.get(subject);
-      if (here === undefined) this.#exact.set(subject, new Set([subscription]));
-      else here.add(subscription);
+      const sameSubject = this.#exact.get(subject);
+      if (sameSubject === undefined) this.#exact.set(subject, new Set([subscription]));
+      else sameSubject.add(subscription);
     }
     return () => this.#remove(subscription);
   }
@@ -103,19 +103,31 @@ export class SimNetwork {
     const targets = this.#targets(subject, from.server);
     const arrivesAt = from.up.next();
     for (const target of targets)
-      this.carry(from, target.owner, arrivesAt, () => {
-        if (!this.#subscriptions.has(target)) return;
-        const { admits, bytesMax } = target.options;
-        if (admits?.(subject, data.length) === 'drop' || data.length > (bytesMax ?? data.length))
-          return;
-        const message = { subject, body: decodeBody(data, 'msgpack') };
-        const { owner } = target;
-        const respond = (response: unknown): void => {
-          if (owner.isConnected() && !owner.isMute && this.#linked(owner, from)) reply?.(response);
-        };
-        target.handler(reply === undefined ? message : { ...message, reply: respond });
-      });
+      this.carry(from, target.owner, arrivesAt, () =>
+        this.#deliver(from, target, subject, data, reply),
+      );
     return targets.length;
+  }
+
+  /** Passes a message that has arrived to a subscription's handler, unless the subscription has ended or refuses it. */
+  #deliver(
+    from: SimBus,
+    target: Subscription,
+    subject: string,
+    data: Uint8Array,
+    reply: BusMessage['reply'],
+  ): void {
+    if (!this.#subscriptions.has(target)) return;
+    const { admits, bytesMax } = target.options;
+    if (admits?.(subject, data.length) === 'drop') return;
+    if (bytesMax !== undefined && data.length > bytesMax) return;
+    const message = { subject, body: decodeBody(data, 'msgpack') };
+    const { owner } = target;
+    const respond = (response: unknown): void => {
+      const canRespond = owner.isConnected() && !owner.isMute && this.#linked(owner, from);
+      if (canRespond) reply?.(response);
+    };
+    target.handler(reply === undefined ? message : { ...message, reply: respond });
   }
 
   /**
@@ -130,8 +142,8 @@ export class SimNetwork {
     const due = to.down.next(fromMs);
     if (lost) return;
     this.clock.setTimeout(() => {
-      if (to.isConnected() && to.connection === connection && this.#linked(from, to))
-        to.process.take(arrive);
+      const isSameConnection = to.isConnected() && to.connection === connection;
+      if (isSameConnection && this.#linked(from, to)) to.process.take(arrive);
     }, due - this.clock.now());
   }
 
@@ -164,7 +176,7 @@ const isWild = (subject: string): boolean => subject.includes('*') || subject.in
 /** One direction of a connection. It draws each message's arrival time, never earlier than the previous one's, to keep their order. */
 class Pipe {
   readonly #network: SimNetwork;
-  #last = 0;
+  #lastArrivalMs = 0;
 
   constructor(network: SimNetwork) {
     this.#network = network;
@@ -173,12 +185,15 @@ class Pipe {
   next(fromMs = this.#network.clock.now()): number {
     const { random, link } = this.#network;
     const due = fromMs + random.between(link.latencyMinMs, link.latencyMaxMs);
-    this.#last = Math.max(this.#last, due);
-    return this.#last;
+    this.#lastArrivalMs = Math.max(this.#lastArrivalMs, due);
+    return this.#lastArrivalMs;
   }
 }
 
-/** One simulated connection to the bus. */
+/**
+ * One simulated connection to the bus. It is connected while its end is reachable (`setReachable`) and its server is up. When it loses
+ * either, its pending requests fail, and `refresh` reconnects it to any running server as soon as that is possible. `end` is final.
+ */
 export class SimBus implements Bus {
   /** `up` carries messages to the server, and `down` from it. */
   readonly up: Pipe;
@@ -188,7 +203,7 @@ export class SimBus implements Bus {
   #servers: readonly string[];
   readonly #listeners = new Set<(connected: boolean) => void>();
   /** The callbacks that fail the pending requests and flushes when the connection is lost. */
-  readonly #waiting = new Set<(error: BusError) => void>();
+  readonly #pendingFailures = new Set<(error: BusError) => void>();
   #reachable = true;
   #connected = false;
   #reconnecting = false;
@@ -225,39 +240,40 @@ export class SimBus implements Bus {
       const data = encodeMessage(subject, body, 'msgpack');
       if (!this.#connected) return reject(new BusError('disconnected', 'not connected'));
       const { clock } = this.process;
+      // The request is pending while `fail` is in `#pendingFailures`. Its response, its timeout or a disconnect ends that.
       const end = (): void => {
         clock.clearTimeout(timer);
-        this.#waiting.delete(fail);
+        this.#pendingFailures.delete(fail);
       };
       const fail = (error: BusError): void => {
         end();
         reject(error);
       };
       const timer = clock.setTimeout(() => fail(new BusError('timeout', subject)), timeoutMs);
-      this.#waiting.add(fail);
+      this.#pendingFailures.add(fail);
       // Delivers a response to this connection, unless the request has already timed out or failed.
       const sendBack = (arrive: () => void): void =>
         this.#network.carry(this, this, this.#network.clock.now(), () => {
-          if (this.#waiting.has(fail)) arrive();
+          if (this.#pendingFailures.has(fail)) arrive();
         });
       const { mishaps } = this.#network;
       const operation = mishaps.rate === 0 ? undefined : operationOf(subject, body);
       // Sends the request or its response on, unless an injected fault (a "mishap") delays or drops it.
-      const pass = (direction: Direction, go: () => void): void => {
+      const sendUnlessHit = (direction: Direction, send: () => void): void => {
         const fate = mishaps.draw(operation, direction);
-        if (fate === 'late') this.#network.clock.setTimeout(go, mishaps.lateMs(timeoutMs));
-        else if (fate === undefined) go();
+        if (fate === 'late') this.#network.clock.setTimeout(send, mishaps.lateMs(timeoutMs));
+        else if (fate === undefined) send();
       };
       const reply = (response: unknown): void => {
         const encoded = encodeResponse(subject, response, 'msgpack', () => undefined);
-        pass('answer', () =>
+        sendUnlessHit('answer', () =>
           sendBack(() => {
             end();
             resolve(decodeBody(encoded, 'msgpack'));
           }),
         );
       };
-      pass('request', () => {
+      sendUnlessHit('request', () => {
         if (this.#connected && this.#network.route(this, subject, data, reply) === 0)
           sendBack(() => fail(new BusError('no-responder', subject)));
       });
@@ -276,9 +292,9 @@ export class SimBus implements Bus {
   flush(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (!this.#connected) return reject(new BusError('disconnected', 'not connected'));
-      this.#waiting.add(reject);
+      this.#pendingFailures.add(reject);
       this.#network.carry(this, this, this.up.next(), () => {
-        this.#waiting.delete(reject);
+        this.#pendingFailures.delete(reject);
         resolve();
       });
     });
@@ -317,22 +333,23 @@ export class SimBus implements Bus {
   /** Drops the connection and reconnects to this server. */
   moveTo(server: string): void {
     if (!this.#reachable || !this.#runningServers().includes(server)) return;
-    if (this.#connected) this.#set(false);
+    if (this.#connected) this.#setConnected(false);
     this.server = server;
-    this.#set(true);
+    this.#setConnected(true);
   }
 
   /** Simulates the server closing the connection, and accepting it again after `backMs`. */
   bounce(backMs: number): void {
     if (!this.#connected) return;
-    this.#set(false);
+    this.#setConnected(false);
     this.#network.clock.setTimeout(() => this.refresh(), backMs);
   }
 
   /** Disconnects or reconnects, according to whether this end is reachable and which servers are up. */
   refresh(): void {
     const { servers } = this.#network;
-    if (this.#connected && !(this.#reachable && servers.isUp(this.server))) this.#set(false);
+    const canStayConnected = this.#reachable && servers.isUp(this.server);
+    if (this.#connected && !canStayConnected) this.#setConnected(false);
     if (!this.#connected && this.#reachable && this.#runningServers().length > 0) this.#reconnect();
   }
 
@@ -348,7 +365,7 @@ export class SimBus implements Bus {
       const running = this.#runningServers();
       if (this.#connected || !this.#reachable || running.length === 0) return;
       this.server = random.pick(running);
-      this.#set(true);
+      this.#setConnected(true);
     };
     if (this.#servers.length === 1) return connect();
     if (this.#reconnecting) return;
@@ -356,12 +373,13 @@ export class SimBus implements Bus {
     clock.setTimeout(connect, random.between(20, 500));
   }
 
-  #set(connected: boolean): void {
+  #setConnected(connected: boolean): void {
     this.#connected = connected;
     this.connection++;
     this.process.take(() => {
       if (!connected)
-        for (const fail of this.#waiting) fail(new BusError('disconnected', 'connection lost'));
+        for (const fail of this.#pendingFailures)
+          fail(new BusError('disconnected', 'connection lost'));
       for (const listener of this.#listeners) listener(connected);
     });
   }

@@ -15,8 +15,8 @@ export class Replicas {
   readonly #clock: Clock;
   readonly #random: () => number;
   /** The sequence of the last record that each server's replica has. */
-  readonly #ends: Map<string, number>;
-  #last: number;
+  readonly #lastSeqByServer: Map<string, number>;
+  #lastSeq: number;
   #leader: string | undefined;
   #electing = false;
 
@@ -24,8 +24,8 @@ export class Replicas {
     this.#servers = servers;
     this.#clock = clock;
     this.#random = random;
-    this.#last = last;
-    this.#ends = new Map(servers.ids.map((id) => [id, last]));
+    this.#lastSeq = last;
+    this.#lastSeqByServer = new Map(servers.ids.map((id) => [id, last]));
     this.#leader = servers.ids[0];
     servers.onChange(() => this.#checkLeader());
   }
@@ -43,32 +43,36 @@ export class Replicas {
   readEnd(server: string): number | undefined {
     const reached = this.#servers.ids.filter((id) => this.#servers.linked(server, id));
     const chosen = reached[Math.floor(this.#random() * reached.length)];
-    return chosen === undefined ? undefined : this.#ends.get(chosen);
+    return chosen === undefined ? undefined : this.#lastSeqByServer.get(chosen);
   }
 
   /** Stores a new record on the leader and on enough random others for a majority. The rest catch up later. */
   wrote(seq: number): void {
     const leader = this.#leader;
-    this.#last = seq;
+    this.#lastSeq = seq;
     if (leader === undefined) return;
     const reached = this.#servers.ids.filter((id) => this.#servers.linked(leader, id));
-    const others = reached
-      .filter((id) => id !== leader)
-      .map((id) => ({ id, order: this.#random() }))
-      .sort((a, b) => a.order - b.order)
-      .map(({ id }) => id);
+    const others = this.#shuffled(reached.filter((id) => id !== leader));
     const needed = Math.floor(this.#servers.ids.length / 2);
-    for (const id of [leader, ...others.slice(0, needed)]) this.#ends.set(id, seq);
+    for (const id of [leader, ...others.slice(0, needed)]) this.#lastSeqByServer.set(id, seq);
     for (const id of others.slice(needed)) this.#catchUp(id);
   }
 
+  #shuffled(ids: readonly string[]): readonly string[] {
+    const keyed = ids.map((id) => ({ id, order: this.#random() }));
+    return keyed.sort((a, b) => a.order - b.order).map(({ id }) => id);
+  }
+
+  /** Brings a replica up to date after a random lag, if it then reaches the leader. */
   #catchUp(id: string): void {
     this.#clock.setTimeout(() => {
       const leader = this.#leader;
-      if (leader !== undefined && this.#servers.linked(leader, id)) this.#ends.set(id, this.#last);
+      if (leader !== undefined && this.#servers.linked(leader, id))
+        this.#lastSeqByServer.set(id, this.#lastSeq);
     }, this.#random() * lagMs);
   }
 
+  /** Lets all replicas catch up if the leader still reaches a majority. Otherwise starts an election. */
   #checkLeader(): void {
     if (this.#leader !== undefined && this.#servers.hasMajority(this.#leader))
       for (const id of this.#servers.ids) this.#catchUp(id);
@@ -88,7 +92,7 @@ export class Replicas {
         this.#electing = false;
         if (this.#leader !== undefined) return;
         const candidates = this.#servers.ids.filter(
-          (id) => this.#servers.hasMajority(id) && this.#ends.get(id) === this.#last,
+          (id) => this.#servers.hasMajority(id) && this.#lastSeqByServer.get(id) === this.#lastSeq,
         );
         this.#leader = candidates[Math.floor(this.#random() * candidates.length)];
         // Without a majority, the next change of the servers triggers a retry. With one, retry now: a lagging replica may still catch up.

@@ -1,3 +1,8 @@
+/**
+ * Forwards data from one socket to another with few allocations. A "pump" is a value for a socket's `onread` option: Node reads into the
+ * pump's buffer and calls its callback, instead of allocating a buffer and emitting an event for each read.
+ */
+
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 import { limits } from '../domain/common/limits.ts';
 
@@ -40,25 +45,26 @@ export function batchingPump(
   from: () => Socket,
   to: Socket,
 ): ReturnType<typeof pump> & { readonly flush: () => void } {
-  const spare: Buffer[] = [];
+  const spareSlabs: Buffer[] = [];
   let slab: Buffer = Buffer.allocUnsafeSlow(slabBytes);
-  let length = 0;
-  let sent: () => void;
+  let usedBytes = 0;
+  let resumeReading: () => void;
   const flush = (): void => {
-    if (length === 0) return;
-    const full = slab;
-    to.write(full.subarray(0, length), () => {
-      spare.push(full);
-      sent();
+    if (usedBytes === 0) return;
+    const outgoing = slab;
+    to.write(outgoing.subarray(0, usedBytes), () => {
+      spareSlabs.push(outgoing);
+      resumeReading();
     });
-    slab = spare.pop() ?? Buffer.allocUnsafeSlow(slabBytes);
-    length = 0;
+    slab = spareSlabs.pop() ?? Buffer.allocUnsafeSlow(slabBytes);
+    usedBytes = 0;
   };
   const write: Write = (data, resume) => {
-    sent = resume;
-    if (length + data.length > slabBytes) flush();
-    if (length === 0) setImmediate(flush);
-    length += data.copy(slab, length);
+    resumeReading = resume;
+    if (usedBytes + data.length > slabBytes) flush();
+    // A slab that does not fill up is written at the end of this turn of the event loop.
+    if (usedBytes === 0) setImmediate(flush);
+    usedBytes += data.copy(slab, usedBytes);
   };
   return { ...pump(from, () => to, write, 4 * slabBytes), flush };
 }
@@ -87,8 +93,8 @@ export function reread(socket: Socket, onread: OnReadOpts): Socket {
   handle?.readStop();
   if (handle !== null) handle.reading = false;
   const options = { handle, onread, allowHalfOpen: true, highWaterMark: limits.streamBufferBytes };
-  const bare = new Socket(options as unknown as SocketConstructorOpts);
-  bare.on('close', () => socket.destroy());
-  socket.on('close', () => bare.destroy());
-  return bare;
+  const replacement = new Socket(options as unknown as SocketConstructorOpts);
+  replacement.on('close', () => socket.destroy());
+  socket.on('close', () => replacement.destroy());
+  return replacement;
 }

@@ -45,19 +45,19 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
   readonly #ports: ChildPorts;
   readonly #spec: ActorSpec<T>;
   readonly #scope = new AbortController();
-  readonly #closing: Promise<unknown>[] = [];
-  #over = false;
+  readonly #cleanups: Promise<unknown>[] = [];
+  #hasEnded = false;
 
   /** `onExit` receives every end except a `stop()`. Throws what `spec.input` throws. */
   constructor(spec: ActorSpec<T>, ports: ChildPorts, onExit: (exit: ChildExit) => void) {
     this.#ports = ports;
     this.#address = addressOf(ports, spec.id);
     this.#spec = spec;
-    const options = { id: spec.id, input: this.#input(spec), clock: ports.clock };
+    const options = { id: spec.id, input: this.#buildInput(spec), clock: ports.clock };
     const actor: Actor<T> = createActor<AnyActorLogic>(spec.logic, options) as Actor<T>;
     this.actor = actor;
     const exited = (exit: ChildExit): void => {
-      if (this.#over) return;
+      if (this.#hasEnded) return;
       this.#end();
       onExit(exit);
     };
@@ -80,15 +80,15 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
    * all registered promises have settled or the stop limit has passed. That promise never rejects.
    */
   stop(): Promise<void> | undefined {
-    if (!this.#over) this.#end();
+    if (!this.#hasEnded) this.#end();
     this.actor.stop();
-    return this.#closing.length === 0 ? undefined : this.#closed();
+    return this.#cleanups.length === 0 ? undefined : this.#waitForCleanups();
   }
 
-  #input(spec: ActorSpec<T>): unknown {
+  #buildInput(spec: ActorSpec<T>): unknown {
     try {
       return spec.input(this.#scope.signal, (closed) => {
-        this.#closing.push(closed);
+        this.#cleanups.push(closed);
       });
     } catch (error) {
       this.#scope.abort(scopeOver);
@@ -97,26 +97,22 @@ export class ActorChild<T extends AnyActorLogic = AnyActorLogic> {
   }
 
   #end(): void {
-    this.#over = true; // first: aborting the scope may make the actor fail
+    // This is set first, because aborting the scope may make the actor fail, and that must not count as another exit.
+    this.#hasEnded = true;
     this.#ports.registry?.delete(this.#address, this.actor as ChildActor);
-    this.#scope.abort(scopeOver); // xstate leaves the invokes of an errored actor running
+    // xstate leaves the invoked actors of a failed actor running. Aborting the scope ends their effects.
+    this.#scope.abort(scopeOver);
   }
 
-  #closed(): Promise<void> {
+  /** Resolves when all cleanups have settled, or with a warning when the stop limit has passed. */
+  #waitForCleanups(): Promise<void> {
     const { stopLimitMs: limitMs = stopLimitMsDefault } = this.#spec;
     return new Promise((resolve) => {
       const timer = this.#ports.clock.setTimeout(() => {
-        this.#ports.report(
-          'child_stop_limit',
-          {
-            child: this.#address,
-            limitMs,
-          },
-          'warn',
-        );
+        this.#ports.report('child_stop_limit', { child: this.#address, limitMs }, 'warn');
         resolve();
       }, limitMs);
-      const closed = Promise.allSettled(this.#closing).then(() => {
+      const closed = Promise.allSettled(this.#cleanups).then(() => {
         this.#ports.clock.clearTimeout(timer);
         resolve();
       });
