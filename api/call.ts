@@ -123,6 +123,8 @@ export interface ObjectUpdate extends ObjectRequest {
   readonly registryAuthFrom?: string;
   /** Whether the request comes from a scale command, which may set the current replica count again. */
   readonly byScaleCommand?: boolean;
+  /** Whether the request comes from `docker stack deploy`. */
+  readonly byStackDeploy?: boolean;
 }
 
 /** The actions on objects of one kind, shared by Docker API routes and bus operations. */

@@ -4,6 +4,8 @@ import type { Applied } from '../../domain/store/changes.ts';
 
 /** Spec fields that only group others. A change inside them is listed by the inner name, such as `Image`. */
 const groupingFields: ReadonlySet<string> = new Set(['TaskTemplate', 'ContainerSpec']);
+/** natswarm's record of the image before a ship. It changes with `Image`, and users never see it. */
+const hiddenField = 'DeployedImage';
 const namesMax = 20;
 
 /** Returns the names of the spec fields that an update changed. Values are left out, because they may be secret. */
@@ -25,7 +27,7 @@ export function* differingFields(before: unknown, after: unknown): Iterable<stri
   for (const name of new Set([...Object.keys(before), ...Object.keys(after)])) {
     const [from, to] = [before[name], after[name]];
     if (groupingFields.has(name)) yield* differingFields(from, to);
-    else if (!sameData(from, to)) yield name;
+    else if (name !== hiddenField && !sameData(from, to)) yield name;
   }
 }
 

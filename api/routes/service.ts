@@ -60,6 +60,7 @@ export function serviceRoutes(deps: Deps): Routes {
         registryAuthFrom: query.get('registryAuthFrom'),
         ...authOf(call),
         ...(isScaleCommand(call, spec) && { byScaleCommand: true }),
+        ...(isFromCli(call) && !wasInspected(spec) && { byStackDeploy: true }),
         apiVersion,
       };
       return serviceActions.update(deps, call.caller, given, deps.closing);
@@ -138,15 +139,17 @@ const authOf = ({ req }: RouteCall): { readonly registryAuth?: string } => {
 /**
  * Reports whether the dashboard's scale action or `docker service scale` sent this update. Scaling to the current count sends the same
  * spec as a request to resume an update, so only the sender tells them apart. The dashboard sets `natswarm-scale`. The CLI's command is
- * found by exclusion: `service update` sends a registry credential or `registryAuthFrom`, and `stack deploy` builds its own spec, which
- * lacks the `Runtime` field of an inspected one.
+ * found by exclusion: `service update` sends a registry credential or `registryAuthFrom`, and `stack deploy` builds its own spec.
  */
 function isScaleCommand(call: RouteCall, spec: unknown): boolean {
   if (call.query.flag('natswarm-scale')) return true;
   const hasAuth = call.query.get('registryAuthFrom') !== '' || 'registryAuth' in authOf(call);
-  const isInspected = 'Runtime' in fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
-  return isFromCli(call) && !hasAuth && isInspected;
+  return isFromCli(call) && !hasAuth && wasInspected(spec);
 }
+
+/** Reports whether the docker CLI has read the spec from the daemon. `stack deploy` builds its own, which lacks the field `Runtime`. */
+const wasInspected = (spec: unknown): boolean =>
+  'Runtime' in fieldsOrNone(fieldsOrNone(spec)['TaskTemplate']);
 
 /**
  * Finds the builds that the nodes have for the spec's image name. Returns `{}` if the image is pinned to a digest, or if the update must

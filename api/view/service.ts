@@ -38,7 +38,7 @@ export function taskSpecView(stored: TaskSpec): TaskSpecView {
   return runsPlugin(spec) ? other : { ...spec, ContainerSpec: containerView(ContainerSpec) };
 }
 
-const specView = (spec: ServiceSpec) => ({
+const specView = ({ DeployedImage: _, ...spec }: ServiceSpec) => ({
   ...spec,
   TaskTemplate: {
     ...taskSpecView(spec.TaskTemplate),

@@ -92,5 +92,5 @@ function byName(spec: ServiceSpec, networkNames: DiffOptions['networkNames']): o
   };
   const attached = keyed(Networks, ({ Target }) => networkNames?.get(Target) ?? Target, 'Target');
   const TaskTemplate = { ...spec.TaskTemplate, ContainerSpec, Networks: attached };
-  return { ...withSortedPorts(spec), TaskTemplate };
+  return { ...withSortedPorts(spec), TaskTemplate, DeployedImage: undefined };
 }

@@ -128,6 +128,11 @@ export interface ServiceSpec extends Annotations {
   readonly UpdateConfig?: UpdateConfig;
   readonly RollbackConfig?: UpdateConfig;
   readonly EndpointSpec?: EndpointSpec;
+  /**
+   * Present while the service runs an image that was shipped to it: the image that an administrator has last deployed. It is part of the
+   * spec, so that every rollback restores it with the image. Only the leader sets it, and Docker's API does not show it.
+   */
+  readonly DeployedImage?: Pick<ContainerSpec, 'Image' | 'LocalImages'>;
 }
 
 export type NodeRole = 'worker' | 'manager';

@@ -34,6 +34,10 @@ export const registryHostOf = (image: string): string =>
     .toLowerCase()
     .replace(/^(?:index|registry-1)\.(?=docker\.io$)/, '');
 
+/** Returns an image's name without its tag and digest, in the short form that engines show: `nginx`, or `ghcr.io/acme/shop`. */
+export const repositoryOf = (image: string): string =>
+  shortImageName(image.split('@', 1)[0] ?? '').replace(/:[^:/]*$/, '');
+
 /** Returns the normalized registry host for a host or a URL, as `docker login` accepts them, or undefined if it is invalid. */
 export function registryHostIn(server: string): string | undefined {
   const [name = ''] = server.replace(/^https?:\/\//, '').split('/', 1);

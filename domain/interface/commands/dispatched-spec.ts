@@ -7,6 +7,8 @@ import { quote } from '../../spec/go-text.ts';
 import { defaultRetention } from '../../spec/labels/job.ts';
 import { dispatchLabels, jobTemplateLabels, parametersIn } from '../../spec/job-template.ts';
 import { isTemplate } from '../../spec/template/template.ts';
+import { protectLabel } from '../../spec/labels/protect.ts';
+import { shipLabel } from '../../spec/labels/ship.ts';
 import { volumeLabels } from '../../spec/labels/volume.ts';
 
 type Values = Readonly<Record<string, unknown>>;
@@ -15,6 +17,8 @@ type Values = Readonly<Record<string, unknown>>;
 const omittedLabels: readonly string[] = [
   ...Object.values(jobTemplateLabels),
   volumeLabels.anonymous,
+  protectLabel,
+  shipLabel,
 ];
 
 /** Returns a job's spec, with `values` as environment variables. Throws `InvalidArgument` for values that the template does not accept. */
@@ -76,5 +80,5 @@ function variablesFrom({ Name, Labels }: ServiceSpec, values: Values): readonly 
 }
 
 /** Escapes a value as a Go string constant, which expands to itself. Nodes of every version expand Go templates in variables. */
-const escapeTemplate = (value: string): string =>
+export const escapeTemplate = (value: string): string =>
   isTemplate(value) ? `{{${JSON.stringify(value)}}}` : value;

@@ -1,3 +1,5 @@
+import * as v from 'valibot';
+import { checkShipLabel } from '../clients/host-access.ts';
 import { checkClientLabel, clientWarnings } from '../clients/service-clients.ts';
 import { daemonFault, Fault } from '../../common/errors.ts';
 import { storedAuth, withAuth, withNewerAuth } from '../../orchestration/images/credentials.ts';
@@ -35,6 +37,12 @@ import { checkServiceLabelNames } from '../../spec/labels/known.ts';
 import { newServiceName } from '../../spec/name.ts';
 import { checkOutageLabel } from '../../spec/labels/outage.ts';
 import { portBindingsIn } from '../../spec/labels/publish.ts';
+import { protectLabel } from '../../spec/labels/protect.ts';
+import { checkBooleanLabel } from '../../spec/labels/read.ts';
+import { shipLabel } from '../../spec/labels/ship.ts';
+import { requireProtectionKept } from '../../releases/protection.ts';
+import { shippedChoices, specAfterDeploy, withDeployedImageOf } from '../../releases/shipped.ts';
+import { teamsLevel } from '../../store/format/levels.ts';
 import { checkQuorumLabel } from '../../spec/labels/quorum.ts';
 import { checkScaleLabels, scaleRuleOf, takesPushedMetric } from '../../spec/labels/scale.ts';
 import { checkSchedule } from '../../spec/labels/schedule.ts';
@@ -59,6 +67,7 @@ import {
 } from './command.ts';
 import { requireDataInReach, requireOneDatabase } from './data-in-reach.ts';
 import { checkDependencies } from './dependency.ts';
+import { requireFeature } from './feature.ts';
 import { checkSpecVersion, existing, objectNotFound } from './faults.ts';
 import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
 import { checkDispatchedUpdate, checkJob } from './job-checks.ts';
@@ -90,6 +99,11 @@ function checkLabelValues(view: View, spec: ServiceSpec, before?: ServiceSpec): 
   envSecretsOf(spec.TaskTemplate.ContainerSpec, spec.Labels);
   checkScaleLabels(spec);
   checkClientLabel(view, spec);
+  checkBooleanLabel(spec.Labels, protectLabel);
+  checkShipLabel(spec);
+  // A leader of an earlier version would ignore these labels.
+  for (const label of [protectLabel, shipLabel])
+    if (label in spec.Labels) requireFeature(view, teamsLevel, `services with the label ${label}`);
 }
 
 function warningsOf(
@@ -169,6 +183,12 @@ const updateFields = {
   isScale: field.flag,
   byScaleCommand: field.flag,
   byRelease: field.flag,
+  /** The request comes from `docker stack deploy`. */
+  byStackDeploy: field.flag,
+  /** `images` are the builds to run, even if the image's name is unchanged. */
+  hasExactImages: field.flag,
+  allowUnsafe: field.flag,
+  shipped: v.optional(v.picklist(shippedChoices, 'keep or replace')),
   ...specFields,
   ...textFields('rollback', 'registryAuth', 'registryAuthFrom'),
 } as const;
@@ -316,7 +336,9 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
       withProxyNetwork(view, id, converted),
       authFor(service, converted, body),
     );
-    const spec = adjust(withLocalImages(withCredential, service.spec, body.images));
+    const pinnedBefore = body.hasExactImages ? undefined : service.spec;
+    const requested = withLocalImages(withCredential, pinnedBefore, body.images);
+    const spec = adjust(guardedSpec(view, service.spec, requested, body));
     const rollback = isRollback(body);
     const claims = checkUpdatedSpec(view, ctx, service, spec);
     if (!rollback && !body.byRelease) refuseForeignVolumes(view, { ...service, spec });
@@ -345,6 +367,17 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
     ]);
     return { changes: [change], result: { warnings } };
   });
+
+/**
+ * Returns the spec that an update gives a service. A deploy's spec comes from files that may be outdated or wrong, so it must neither end
+ * the service's protection nor undo a ship by accident. Any other update names its change.
+ */
+function guardedSpec(view: View, present: ServiceSpec, spec: ServiceSpec, body: Body): ServiceSpec {
+  const updated = withDeployedImageOf(present, spec);
+  if (!body.byRelease && !body.byStackDeploy) return updated;
+  if (!body.allowUnsafe) requireProtectionKept(present, spec);
+  return specAfterDeploy(view, present, updated, body.shipped);
+}
 
 /** Throws if the service may not get this spec. Returns the fields that record the proxy routes for which it has to wait. */
 function checkUpdatedSpec(

@@ -5,7 +5,10 @@ import type { View } from '../../store/view.ts';
 import { aliasOf } from './offer.ts';
 
 /** Returns a text that differs between two images, also between two local builds with one name. */
-export const imageIdentity = ({ Image, LocalImages = [] }: ContainerSpec): string =>
+export const imageIdentity = ({
+  Image,
+  LocalImages = [],
+}: Pick<ContainerSpec, 'Image' | 'LocalImages'>): string =>
   [Image, ...LocalImages.map(({ key }) => key)].join();
 
 export const imageOfService = ({ spec }: { readonly spec: ServiceSpec }): string =>

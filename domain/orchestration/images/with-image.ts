@@ -1,7 +1,7 @@
 import type { ServiceSpec } from '../../model/spec.ts';
 import { compact } from '../../common/compact.ts';
 
-/** Returns `spec` with the image of `source`. That includes its builds, platforms and credentials, which fit no other image. */
+/** Returns `spec` with the image of `source`. That includes its builds, platforms, credentials and origin, which fit no other image. */
 export function withImageOf(spec: ServiceSpec, source: ServiceSpec): ServiceSpec {
   const own = spec.TaskTemplate;
   const { Image, LocalImages, PullOptions } = source.TaskTemplate.ContainerSpec;
@@ -9,5 +9,6 @@ export function withImageOf(spec: ServiceSpec, source: ServiceSpec): ServiceSpec
   const ContainerSpec = compact({ ...own.ContainerSpec, Image, LocalImages, PullOptions });
   const hasPlacement = own.Placement !== undefined || Platforms !== undefined;
   const Placement = hasPlacement ? compact({ ...own.Placement, Platforms }) : undefined;
-  return { ...spec, TaskTemplate: compact({ ...own, ContainerSpec, Placement }) };
+  const TaskTemplate = compact({ ...own, ContainerSpec, Placement });
+  return compact({ ...spec, TaskTemplate, DeployedImage: source.DeployedImage });
 }

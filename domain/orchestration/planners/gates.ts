@@ -13,6 +13,7 @@ import { earlyCrashMs, isHealthyReplica } from '../replicas/health.ts';
 import { sameData } from '../../common/same-data.ts';
 import { canaryOf } from '../../spec/labels/canary.ts';
 import { jobBefore, updateCheckOf } from '../../spec/labels/gate.ts';
+import { withProtectionOf } from '../../spec/labels/protect.ts';
 import { withQuorumOf } from '../../spec/labels/quorum.ts';
 import { isAsleep, scaleRuleOf } from '../../spec/labels/scale.ts';
 import type { View } from '../../store/view.ts';
@@ -140,7 +141,7 @@ const resized = ({ spec, previousSpec }: Service, Mode: ServiceSpec['Mode']) => 
 
 /**
  * Returns the spec that a rollback restores. That is the previous version, but with the size that autoscaling has reached since, the
- * newest registry credential, and the present `natswarm.quorum` label.
+ * newest registry credential, and the present labels `natswarm.quorum` and `natswarm.protect`.
  */
 export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): ServiceSpec | undefined {
   if (previousSpec === undefined) return undefined;
@@ -148,7 +149,7 @@ export function rollbackSpecOf({ spec, previousSpec, scaled }: Service): Service
   const restored = keepsPresentSize(previousSpec, withPresentSize, scaled)
     ? withPresentSize
     : previousSpec;
-  return withQuorumOf(spec, withNewerAuth(restored, spec));
+  return withProtectionOf(spec, withQuorumOf(spec, withNewerAuth(restored, spec)));
 }
 
 /** Reports whether a rollback keeps the present replica count, instead of restoring the previous one. */

@@ -40,6 +40,11 @@ export const labelDescriptions = {
     value: 'text',
     description: 'Set by natswarm on each dispatched job: its key, without control characters.',
   },
+  'natswarm.job.copy-of': {
+    value: 'service name',
+    description:
+      'Set by natswarm on the job of a [`natswarm run`](environments.md#run-a-command): its service.',
+  },
   'natswarm.update-window': {
     value: 'cron expression',
     description:
@@ -150,6 +155,15 @@ export const labelDescriptions = {
     value: 'name of a cluster, such as `db`',
     description:
       'Makes the replicas the members of a [replicated database](quorum.md), which natswarm stops only one at a time.',
+  },
+  'natswarm.protect': {
+    value: '`true`',
+    description:
+      "[Protects the service's stack](environments.md#protect-a-stack) from removal, and from a deploy that does not name it.",
+  },
+  'natswarm.ship': {
+    value: '`true`, or `unsafe` to accept host access',
+    description: "Lets [keys](keys.md) with the permission `ship:STACK` replace the service's image.",
   },
   'natswarm.start-after': {
     value: 'up to 64 comma-separated service names',

@@ -26,6 +26,9 @@ import { scaleLabels } from './scale.ts';
 import { scheduleLabels } from './schedule.ts';
 import { tmpfsLabel } from './tmpfs.ts';
 import { directoriesLabel, volumeLabels } from './volume.ts';
+import { protectLabel } from './protect.ts';
+import { runLabel } from './run.ts';
+import { shipLabel } from './ship.ts';
 import { windowLabels } from './window.ts';
 
 /** The labels that each kind of object accepts. A label without a description does not compile. */
@@ -51,6 +54,9 @@ export const knownLabels = {
     drainLabel,
     outageGraceLabel,
     quorumLabel,
+    protectLabel,
+    shipLabel,
+    runLabel,
   ],
   container: [
     ...accessLabels,

@@ -16,6 +16,9 @@ export const firstStartLevel = 30;
 /** From this level on, a node keeps the anonymous volumes at data paths even if the service has no label for that. */
 export const keptDataLevel = 30;
 
+/** From this level on, the leader enforces protected stacks and keys, runs commands for clients, and removes stacks with their volumes. */
+export const teamsLevel = 30;
+
 /** The lowest supported level, which is that of the last release. A leader decides nothing below it, and refuses nodes below it. */
 export const floorLevel = 29;
 

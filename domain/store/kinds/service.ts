@@ -5,7 +5,9 @@ import { volumesSavedBy } from '../../spec/labels/backup.ts';
 import { hasClientLabel } from '../../spec/labels/client.ts';
 import { ownerNameOf } from '../../spec/labels/compose.ts';
 import { httpRoutesOf } from '../../spec/labels/http.ts';
+import { hasProtection } from '../../spec/labels/protect.ts';
 import { quorumOf } from '../../spec/labels/quorum.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
 import { kindRow, listIn } from './kind.ts';
 
 /** Describes services for the store. Each index returns the keys under which `view.where('service', index, key)` finds a service. */
@@ -33,6 +35,9 @@ export const serviceKind = kindRow<Service>()({
     unfinished: ({ dispatch }) => (dispatch?.stage === 'finished' ? undefined : dispatch?.template),
     /** Services whose tasks are bus clients. This index, `routed` and `mesh` list all their services under one fixed key. */
     client: ({ spec }) => (hasClientLabel(spec.Labels) ? 'client' : undefined),
+    /** Services with the label `natswarm.protect`, by their stack. A one-off job protects nothing. */
+    protects: ({ spec, jobDigest }) =>
+      jobDigest === undefined && hasProtection(spec.Labels) ? stackOf(spec.Labels) : undefined,
     /** The services of a replicated database, by its cluster. */
     quorum: ({ spec }) => quorumOf(spec),
     /** Services to which the HTTPS proxy routes requests. */

@@ -21,6 +21,8 @@ import { stackLabel, stackOf } from '../../../spec/labels/stack.ts';
 import type { View } from '../../../store/view.ts';
 import { newestOf, servicesOf } from '../../../releases/content.ts';
 import { Interim } from '../../../releases/interim.ts';
+import { requireProtectionKept } from '../../../releases/protection.ts';
+import type { ShippedChoice } from '../../../releases/shipped.ts';
 import { contentChangeOf, rotatedSecretWarning } from '../../../releases/secret-values.ts';
 import { type Draft, inAnyOrder, type Step } from './draft.ts';
 import { suspended } from '../../../releases/suspended.ts';
@@ -37,6 +39,9 @@ export interface Submission {
   readonly configs?: readonly object[] | undefined;
   readonly prune?: boolean | undefined;
   readonly rollbackOnFailure?: boolean | undefined;
+  /** The deploy may end the protection of services. */
+  readonly allowUnsafe?: boolean | undefined;
+  readonly shipped?: ShippedChoice | undefined;
   /** The release that has fetched its images for this submission. */
   readonly fetched?: string;
 }
@@ -102,6 +107,8 @@ export class Deploy {
   readonly #draft: Draft;
   readonly #stack: string;
   readonly #apiVersion: string;
+  /** The user's choices that override the checks of a service's update. */
+  readonly #overrides: Pick<Submission, 'allowUnsafe' | 'shipped'>;
   /** What others have changed in the stack while this release was fetching its images. The deploy preserves those changes. */
   readonly #interim: Interim;
 
@@ -115,6 +122,7 @@ export class Deploy {
     this.#draft = draft;
     this.#stack = stack;
     this.#apiVersion = apiVersion;
+    this.#overrides = { allowUnsafe: given.allowUnsafe, shipped: given.shipped };
     this.#interim = new Interim(draft.view, given.fetched);
     const names = new Set(services.map(({ spec }) => nameIn(spec)));
     if (names.size < services.length) throw invalid('two services have the same name');
@@ -202,6 +210,8 @@ export class Deploy {
   #prune(service: Service, mayReturn: boolean): void {
     const draft = this.#draft;
     if (this.#interim.keepsService(service.spec.Name)) return;
+    const checkProtection = (): void => requireProtectionKept(service.spec, undefined);
+    if (!this.#overrides.allowUnsafe) runAll([{ name: service.spec.Name, run: checkProtection }]);
     this.steps.push(`Removing service ${service.spec.Name}`);
     if (!mayReturn) {
       draft.run(serviceRemove, { id: service.id });
@@ -222,6 +232,7 @@ export class Deploy {
     if (present)
       draft.run(update, {
         ...body,
+        ...this.#overrides,
         id: present.id,
         version: present.meta.version,
         byRelease: true,

@@ -9,6 +9,7 @@ import type { ServiceSpec } from '../../../model/spec.ts';
 import { sameData } from '../../../common/same-data.ts';
 import { compact } from '../../../common/compact.ts';
 import { referencesOf } from '../../../spec/dependency.ts';
+import { hasProtection, protectLabel, withProtectionOf } from '../../../spec/labels/protect.ts';
 import { withQuorumOf } from '../../../spec/labels/quorum.ts';
 import { scaleRuleOf } from '../../../spec/labels/scale.ts';
 import { stackOf } from '../../../spec/labels/stack.ts';
@@ -85,6 +86,11 @@ export class Restore {
       const wanted = content.services.find((one) => one.spec.Name === spec.Name);
       if (wanted && modeOf(wanted.spec) === modeOf(spec)) continue;
       if (this.#interim.keepsService(spec.Name)) continue;
+      // Only an automatic rollback, which has no `current`, removes a protected service: the failed deploy has added it.
+      if (current && hasProtection(spec.Labels)) {
+        draft.warnings.push(`${spec.Name} stays, because it has the label ${protectLabel}`);
+        continue;
+      }
       draft.run(serviceRemove, { id });
       this.steps.push(`${spec.Name}: removed`);
     }
@@ -137,6 +143,8 @@ export class Restore {
     const present = view.serviceByName(old.Name);
     if (present && stackOf(present.spec.Labels) !== this.#stack)
       throw daemonFault('AlreadyExists', 'a service outside of the stack has this name');
+    if (present && modeOf(present.spec) !== modeOf(old))
+      throw daemonFault('FailedPrecondition', 'it is protected, and has another mode now');
     const lost = referencesOf(old.TaskTemplate.ContainerSpec).find((one) => !this.#ids.has(one.id));
     if (lost)
       throw daemonFault(
@@ -163,7 +171,7 @@ export class Restore {
   ): ServiceSpec {
     let spec = withTrackedDirectories(this.#draft.view, this.#withPresentIds(recorded));
     // A replicated database keeps its present quorum label, or the rollback would stop all its members at once.
-    if (present) spec = withQuorumOf(present.spec, spec);
+    if (present) spec = withProtectionOf(present.spec, withQuorumOf(present.spec, spec));
     if (current) spec = withReachableData(this.#draft, present?.id ?? recordedId, spec);
     if (!present) return spec;
     const deployed = current?.services.find((one) => one.spec.Name === recorded.Name)?.spec;

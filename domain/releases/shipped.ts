@@ -1,0 +1,90 @@
+/**
+ * A "ship" replaces the images of a stack's marked services, and nothing else. The stack's files then name older images than those that
+ * run, so a service with a shipped image remembers in `DeployedImage` which image an administrator has last deployed. That gives two rules:
+ *
+ * 1. Further ships must use the repository of that image.
+ * 2. A deploy must not silently return the service to that image, or to the image of another kept release.
+ */
+import { compact } from '../common/compact.ts';
+import { daemonFault } from '../common/errors.ts';
+import type { ServiceSpec } from '../model/spec.ts';
+import { imageOfService } from '../orchestration/images/in-use.ts';
+import { withImageOf } from '../orchestration/images/with-image.ts';
+import { repositoryOf, shortImageName } from '../spec/image.ts';
+import { stackOf } from '../spec/labels/stack.ts';
+import type { View } from '../store/view.ts';
+import { historyOf } from './history.ts';
+
+type Image = NonNullable<ServiceSpec['DeployedImage']>;
+
+/** What a deploy does with shipped images. Without a choice, it replaces them only with images that the service has never had. */
+export const shippedChoices = ['keep', 'replace'] as const;
+export type ShippedChoice = (typeof shippedChoices)[number];
+
+function imageIn({ TaskTemplate }: ServiceSpec): Image {
+  const { Image, LocalImages } = TaskTemplate.ContainerSpec;
+  return compact({ Image, LocalImages });
+}
+
+const deployedImageOf = (spec: ServiceSpec): Image => spec.DeployedImage ?? imageIn(spec);
+
+/** Returns the only repository from which the service may get a shipped image (rule 1), such as `ghcr.io/acme/shop`. */
+export const shipRepositoryOf = (spec: ServiceSpec): string =>
+  repositoryOf(deployedImageOf(spec).Image);
+
+/** Returns the spec with the image of `source` as a shipped one. */
+export const withShippedImage = (spec: ServiceSpec, source: ServiceSpec): ServiceSpec => ({
+  ...withImageOf(spec, source),
+  DeployedImage: deployedImageOf(spec),
+});
+
+/** Returns an updated spec that still counts as shipped if its image has not changed. Clients cannot send `DeployedImage` back. */
+export function withDeployedImageOf(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { DeployedImage } = present;
+  const isUnchanged = imageOfService({ spec }) === imageOfService({ spec: present });
+  return DeployedImage && isUnchanged ? { ...spec, DeployedImage } : spec;
+}
+
+/** Returns the spec that a deploy gives a service, which may run a shipped image. Throws if that would be a downgrade (rule 2). */
+export function specAfterDeploy(
+  view: View,
+  present: ServiceSpec,
+  deployed: ServiceSpec,
+  choice: ShippedChoice | undefined,
+): ServiceSpec {
+  if (present.DeployedImage === undefined) return deployed;
+  if (choice === 'keep') return withShippedImage(deployed, present);
+  const [wanted, running] = [imageIn(deployed), imageIn(present)];
+  const isEarlier = (): boolean =>
+    earlierImagesOf(view, present).some((one) => mayBeSameImage(one, wanted));
+  if (choice === 'replace' || isSameContent(wanted, running) || !isEarlier()) return deployed;
+  throw daemonFault(
+    'FailedPrecondition',
+    `the deploy would replace the shipped image ${nameOf(running)} with the earlier ${nameOf(wanted)}. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,
+  );
+}
+
+/** Returns the image of the last full deploy, and those that the service has in the stack's kept releases. */
+const earlierImagesOf = (view: View, spec: ServiceSpec): readonly Image[] => [
+  deployedImageOf(spec),
+  ...historyOf(view, stackOf(spec.Labels) ?? '')
+    .flatMap(({ content }) => content.services)
+    .flatMap((one) => (one.spec.Name === spec.Name ? imageIn(one.spec) : [])),
+];
+
+/** Returns what identifies an image's content: its digest, or the keys of its local builds. An unresolved tag has neither. */
+const contentKeysOf = ({ Image, LocalImages = [] }: Image): readonly string[] => [
+  ...Image.split('@').slice(1),
+  ...LocalImages.map(({ key }) => key),
+];
+
+const isSameContent = (a: Image, b: Image): boolean =>
+  contentKeysOf(a).some((key) => contentKeysOf(b).includes(key));
+
+/** Compares two images by their content, or by their tags if one of them is not resolved. */
+function mayBeSameImage(a: Image, b: Image): boolean {
+  const areResolved = contentKeysOf(a).length > 0 && contentKeysOf(b).length > 0;
+  return areResolved ? isSameContent(a, b) : nameOf(a) === nameOf(b);
+}
+
+const nameOf = ({ Image }: Image): string => shortImageName(Image.split('@', 1)[0] ?? '');
