@@ -65,7 +65,8 @@ function addSlots(builder: ServicePlanBuilder, count: number): readonly Slot[] {
  * Chooses the slots to remove so that `count` slots remain, in this order:
  * - slots without a working node, or with several tasks that should run;
  * - slots on the nodes with the most tasks of the service, so that the remaining tasks stay spread;
- * - last, a sole writer of shared storage on a silent node (`sole-writer.ts`), because nothing can stop that task.
+ * - last, a sole writer of shared storage that still responds to probes although its node is down (`sole-writer.ts`), because nothing
+ *   can stop that task.
  */
 function surplusSlots(view: View, slots: readonly Slot[], count: number): readonly Slot[] {
   const perNode = new Map<string, number>();

@@ -85,7 +85,11 @@ export class Expressions {
       case 'field':
         this.node = head;
         return this.#fields(dot, head.names, hasArguments);
-      default:
+      case 'bool':
+      case 'dot':
+      case 'nil':
+      case 'number':
+      case 'string':
         this.node = head;
         if (hasArguments) throw this.#notFunction(head);
         return this.#literal(head, dot);
