@@ -53,11 +53,21 @@ export function isInconclusive(error: unknown): boolean {
   );
 }
 
+/** The exit code of iptables for a resource problem, such as a lock that it could not acquire. */
+const resourceProblemCode = 4;
+/** A launcher's shell reports a program that a signal has killed with this code plus the signal's number. */
+const signalCodeBase = 128;
+
 /**
- * Handles a failure to list firewall rules. Rethrows a timeout or a permission error (`isInconclusive`). For every other error, it returns
- * '', which stands for no rules. That is meant for a missing program, table or chain, but the cause of the error is not checked.
+ * Handles a failure to list firewall rules. Returns '', which stands for no rules, if the program is missing or has exited with its own
+ * error code, as it does for a missing table or chain. Rethrows every other error, because the rules may be intact.
  */
 export function ifNoRules(error: unknown): string {
   if (isInconclusive(error)) throw error;
-  return '';
+  // The cause is an `Exit`, whose code is null after a signal, or the error of a failed spawn, whose code is a string.
+  const code = ((error as Error).cause as Exit | NodeJS.ErrnoException | undefined)?.code;
+  const isMissing = code === 'ENOENT';
+  const hasOwnExitCode = typeof code === 'number' && code < signalCodeBase;
+  if (isMissing || (hasOwnExitCode && code !== resourceProblemCode)) return '';
+  throw error;
 }

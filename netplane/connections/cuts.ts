@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { Rounds } from '../../lib/async.ts';
 import type { Machine } from '../ports.ts';
 import type { Problems } from '../problems.ts';
@@ -36,19 +37,34 @@ export function deletions(listing: string, { dead, leaving }: EndedAddresses): r
   return [...lines];
 }
 
+const udpFlow = /^udp [ \d]+src=\S+ dst=(\S+) sport=\d+ dport=(\d+) .*?src=(\S+)/gm;
+
+/** Returns the `conntrack` arguments that delete the UDP flows to an address and port whose destination was not translated. */
+const deleteUntranslated = (address: string, port: string): string =>
+  `-D -p udp -d ${address} --orig-port-dst ${port} -r ${address}`;
+
+const interfaceAddresses = (): readonly string[] =>
+  Object.values(networkInterfaces()).flatMap((own = []) => own.map(({ address }) => address));
+
 /** Ends connections that lead nowhere after a change of the rules: their clients would wait until a timeout. */
 export class Cuts {
   readonly #machine: Pick<Machine, 'connections' | 'conntrack'>;
   readonly #problems: Problems;
+  readonly #localAddresses: () => readonly string[];
   readonly #rounds: Rounds<void>;
   /** Addresses that the rules may still route to. They move to `#due` once the rules are updated. */
   #noted = noEnds();
   #due = noEnds();
   #udpPorts: string[] = [];
 
-  constructor(machine: Pick<Machine, 'connections' | 'conntrack'>, problems: Problems) {
+  constructor(
+    machine: Pick<Machine, 'connections' | 'conntrack'>,
+    problems: Problems,
+    localAddresses = interfaceAddresses,
+  ) {
     this.#machine = machine;
     this.#problems = problems;
+    this.#localAddresses = localAddresses;
     this.#rounds = new Rounds(() => this.#cut());
   }
 
@@ -76,16 +92,39 @@ export class Cuts {
 
   async #cut(): Promise<void> {
     const due = this.#due;
-    const ofPorts = this.#udpPorts.map((port) => `-D -p udp --orig-port-dst ${port}`);
+    const ports = new Set(this.#udpPorts);
     this.#due = noEnds();
     this.#udpPorts = [];
     try {
-      const lines = [...ofPorts, ...(await this.#deletions(due))];
+      const lines = [...(await this.#deletions(due)), ...(await this.#udpDeletions(ports))];
       if (lines.length > 0) await this.#machine.conntrack(lines);
       this.#problems.resolve('connections');
     } catch (error) {
       this.#problems.report('connections', error);
     }
+  }
+
+  /**
+   * Returns the `conntrack` arguments that delete the flows that bypass these published UDP ports. Translated flows stay, because they
+   * already reach a task. So do flows to the same ports of other machines.
+   */
+  async #udpDeletions(ports: ReadonlySet<string>): Promise<readonly string[]> {
+    if (ports.size === 0) return [];
+    const localAddresses = this.#localAddresses();
+    const lines = new Set<string>();
+    try {
+      const { text } = await this.#machine.connections(undefined, localAddresses.some(isIPv6));
+      for (const [, address = '', port = '', responder] of text.matchAll(udpFlow)) {
+        if (!ports.has(port) || responder !== address) continue;
+        const isLocal = localAddresses.includes(address) || address.startsWith('127.');
+        if (isLocal) lines.add(deleteUntranslated(address, port));
+      }
+    } catch {
+      // There are too many connections to list, so every local address is tried.
+      for (const address of localAddresses)
+        for (const port of ports) lines.add(deleteUntranslated(address, port));
+    }
+    return [...lines];
   }
 
   async #deletions(ends: EndedAddresses): Promise<readonly string[]> {

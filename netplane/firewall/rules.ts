@@ -27,6 +27,9 @@ interface LoadedRules {
 /** After a full load, the number of service chains may double, and then grow by this many more. */
 const unusedChainsMax = 64;
 
+/** Matches the name of an element that leads a UDP port to its service, or leaves it to a program of the host. It ends with the port. */
+const udpElement = /^ip6? (?:udp_services|udp_at_address|udp_at_device|closed udp) /;
+
 /** Tracks which rules the kernel has, and updates them with as little work as possible. */
 export class Rules {
   /** The desired elements, each named `FAMILY SET KEY`. Callers write them here, and the next `update` sends them to the kernel. */
@@ -38,6 +41,8 @@ export class Rules {
   #isEmpty: boolean;
   /** Set by a full load that looked for the old tables and found none. `takeLoss` resets it. */
   #wereTablesLost = false;
+  /** The loaded elements that publish or close a UDP port. They outlast `invalidate`, so that a full load can tell which are new. */
+  readonly #udpElements = new Map<string, string>();
 
   /** Creates the tracker. `isEmpty` means that the machine has no rules of natswarm yet. */
   constructor(machine: Pick<Machine, 'nft' | 'tables'>, isEmpty: boolean) {
@@ -48,8 +53,9 @@ export class Rules {
   /**
    * Brings the kernel's rules up to date. If nft fails, it rejects, and the next call is a full load.
    *
-   * An incremental update resolves with the UDP ports that it has newly published. The caller must delete their conntrack entries, or
-   * clients that were already sending to such a port would not reach its tasks. A full load always resolves with an empty list.
+   * It resolves with the UDP ports that it has newly published. The caller must delete their untranslated conntrack entries, or clients
+   * that were already sending to such a port would not reach its tasks. All ports count as new in the daemon's first load, and after
+   * the tables were lost.
    */
   update(shape: Shape): Promise<readonly string[]> {
     const previous = this.#loaded;
@@ -69,23 +75,39 @@ export class Rules {
     // `changeText` adds the names of the service chains that it creates to `previous.chains`.
     if (changes.size > 0) await this.#machine.nft(changeText(shape, changes, previous.chains));
     this.#loaded = previous;
-    return newlyPublishedUdpPorts(changes);
+    return this.#recordUdpPorts(shape, changes);
   }
 
   /** Deletes the old tables and creates the new ones in one transaction, so that no packet meets incomplete rules. */
   async #loadFully(shape: Shape, text: string, wasEmpty: boolean): Promise<readonly string[]> {
-    const allElements = changesFrom(new Map(), this.elements.takeAll());
+    const wanted = this.elements.takeAll();
+    const allElements = changesFrom(new Map(), wanted);
     let removal = '';
     if (!wasEmpty) {
       const oldFamilies = await this.#machine.tables();
       if (oldFamilies.length === 0) this.#wereTablesLost = true;
+      if (!oldFamilies.includes('ip')) this.#udpElements.clear();
       removal = removalText(oldFamilies);
     }
     // `changeText` fills this set with the names of the service chains that it creates.
     const chains = new Set<string>();
     await this.#machine.nft(`${removal}${text}\n${changeText(shape, allElements, chains)}`);
     this.#loaded = { text, chains, chainsMax: 2 * chains.size + unusedChainsMax };
-    return [];
+    return this.#recordUdpPorts(shape, changesFrom(this.#udpElements, wanted));
+  }
+
+  /** Records loaded changes. Returns the UDP ports that they lead to a service for the first time, or no longer leave to the host. */
+  #recordUdpPorts({ hasIpv6 = false }: Shape, changes: EntryChanges): readonly string[] {
+    const ports = new Set<string>();
+    for (const [name, { was, now }] of changes) {
+      const isInKernel = hasIpv6 || name.startsWith('ip ');
+      if (!isInKernel || !udpElement.test(name)) continue;
+      if (now === undefined) this.#udpElements.delete(name);
+      else this.#udpElements.set(name, now);
+      const opensPort = name.includes(' closed ') ? now === undefined : was === undefined;
+      if (opensPort) ports.add(name.slice(name.lastIndexOf(' ') + 1));
+    }
+    return [...ports].filter((port) => !this.#udpElements.has(`ip closed udp . ${port}`));
   }
 
   /** Reports whether the rules are loaded, as far as is known. */
@@ -93,14 +115,16 @@ export class Rules {
     return this.#loaded !== undefined;
   }
 
-  /** Reports whether another program has deleted or flushed one of the loaded tables. */
+  /** Reports whether another program has deleted or flushed one of the loaded tables. If so, all UDP ports count as new again. */
   async isDamaged(): Promise<boolean> {
     // natswarm has one table in each address family that it uses, such as `ip` or `bridge`.
     const loadedFamilies = this.#loaded?.text.match(/(?<=^table )\w+/gm);
     if (!loadedFamilies) return false;
     const withRules = true;
     const intactFamilies = await this.#machine.tables(withRules);
-    return loadedFamilies.some((family) => !intactFamilies.includes(family));
+    const isDamaged = loadedFamilies.some((family) => !intactFamilies.includes(family));
+    if (isDamaged) this.#udpElements.clear();
+    return isDamaged;
   }
 
   /**
@@ -125,23 +149,6 @@ export class Rules {
     this.invalidate();
     await this.#machine.nft(removalText(await this.#machine.tables()));
     this.#isEmpty = true;
+    this.#udpElements.clear();
   }
-}
-
-/** The start of the name of an element that leads a published UDP port to its service. The port follows. */
-const udpPortPrefix = 'ip udp_services ';
-/** The start of the name of an element that leaves a UDP port to a program of the host. The port follows. */
-const closedUdpPortPrefix = 'ip closed udp . ';
-
-/** Returns the UDP ports that these changes lead to a service for the first time, or no longer leave to a program of the host. */
-function newlyPublishedUdpPorts(changes: EntryChanges): readonly string[] {
-  const ports: string[] = [];
-  for (const [name, change] of changes) {
-    const isAdded = change.was === undefined;
-    const isRemoved = change.now === undefined;
-    if (isAdded && name.startsWith(udpPortPrefix)) ports.push(name.slice(udpPortPrefix.length));
-    else if (isRemoved && name.startsWith(closedUdpPortPrefix))
-      ports.push(name.slice(closedUdpPortPrefix.length));
-  }
-  return ports;
 }

@@ -36,7 +36,7 @@ test('what another program has removed of the engine’s rules is put back, once
     if (program === 'iptables')
       return Promise.resolve(args.includes('nat') ? rules.nat : rules.filter);
     if (program !== 'iptables-restore')
-      return Promise.reject(new Error('No such file or directory'));
+      return Promise.reject(new Error('No such file or directory', { cause: { code: 1 } }));
     restored.push(input);
     rules = whole;
     return Promise.resolve('');
@@ -69,6 +69,24 @@ COMMIT
     () => Promise.resolve(['10.0.1.7 . tcp . 80']),
   );
   expect(await none.inspect()).toEqual({ published: ['10.0.1.7 . tcp . 80'] });
+});
+
+test('a killed listing fails the inspection, and restores nothing over intact rules', async () => {
+  let isKilled = false;
+  const restored: string[] = [];
+  const firewall = new EngineFirewall(([program, ...args], input = '') => {
+    if (program === 'iptables-restore') restored.push(input);
+    if (program !== 'iptables') return Promise.resolve('');
+    if (args.includes('nat')) return Promise.resolve(whole.nat);
+    if (!isKilled) return Promise.resolve(whole.filter);
+    return Promise.reject(new Error('SIGKILL', { cause: { code: null, signal: 'SIGKILL' } }));
+  });
+  const intact = await firewall.inspect();
+  isKilled = true;
+  await expect(firewall.inspect()).rejects.toThrow('SIGKILL');
+  isKilled = false;
+  expect(await firewall.inspect()).toEqual(intact);
+  expect(restored).toEqual([]);
 });
 
 test('an engine that has changed to nftables does not get its iptables back', async () => {
