@@ -151,7 +151,10 @@ type LabelRules<Holder extends keyof typeof knownLabels> = Readonly<
   Record<(typeof knownLabels)[Holder][number], LabelRule>
 >;
 
-function labelAccess(rules: Readonly<Record<string, LabelRule>>, labels: Labels): readonly string[] {
+function labelAccess(
+  rules: Readonly<Record<string, LabelRule>>,
+  labels: Labels,
+): readonly string[] {
   return Object.entries(rules).flatMap(([name, rule]) => {
     const value = labelOf(labels, name);
     if (rule === 'safe' || value === undefined) return [];

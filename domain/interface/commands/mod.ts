@@ -1,4 +1,3 @@
-import * as access from './access.ts';
 import * as actor from './actor.ts';
 import * as alert from './alert.ts';
 import * as client from './client.ts';
@@ -22,15 +21,11 @@ import * as proxy from './proxy.ts';
 import * as recovery from './recovery.ts';
 import * as registry from './registry.ts';
 import * as release from './release.ts';
-import * as run from './run.ts';
-import * as ship from './ship.ts';
-import * as stack from './stack.ts';
 import * as service from './service.ts';
 import * as volume from './volume.ts';
 
 /** The modules whose exported commands are served. */
 const modules: readonly object[] = [
-  access,
   actor,
   alert,
   client,
@@ -50,10 +45,7 @@ const modules: readonly object[] = [
   recovery,
   registry,
   release,
-  run,
   service,
-  ship,
-  stack,
   volume,
   [createCommandFor, updateCommandFor, removeCommandFor, renewCommandFor].flatMap((of) => [
     of('secret'),

@@ -163,7 +163,8 @@ export const labelDescriptions = {
   },
   'natswarm.ship': {
     value: '`true`, or `unsafe` to accept host access',
-    description: "Lets [keys](keys.md) with the permission `ship:STACK` replace the service's image.",
+    description:
+      "Lets [keys](keys.md) with the permission `ship:STACK` replace the service's image.",
   },
   'natswarm.start-after': {
     value: 'up to 64 comma-separated service names',
