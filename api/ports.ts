@@ -1,3 +1,4 @@
+import type { KeysReport } from '../bus/key-bodies.ts';
 import type { ListedSnapshot, SnapshotsRequest } from '../bus/storage-bodies.ts';
 import type { Socket } from 'node:net';
 import type { ContainerPlace } from '../actors/agent/ports/networks.ts';
@@ -103,6 +104,8 @@ export interface LocalSwarm {
   probeTunnel(nodeId: string, peerIds: readonly string[]): Promise<TunnelReport | undefined>;
   /** Returns the current resource usage of a node's tasks by task ID, or undefined if the node does not respond. */
   usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined>;
+  /** Has a manager write its SSH keys, or with `isDry` only check them. Never rejects. */
+  authorizeKeys(nodeId: string, isDry: boolean): Promise<KeysReport>;
   /** Lists a volume's backups, which the given node reads from the repository. */
   snapshots(nodeId: string, request: SnapshotsRequest): Promise<readonly ListedSnapshot[]>;
   /** Subscribes to every committed change, in order. Subscriptions survive leave and init. */

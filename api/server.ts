@@ -22,6 +22,7 @@ import { logRoutes } from './routes/log.ts';
 import { metricsRoutes } from './routes/metrics.ts';
 import { networkRoutes } from './routes/network.ts';
 import { nodeRoutes } from './routes/node.ts';
+import { keyRoutes } from './routes/keys.ts';
 import { objectRoutes } from './routes/objects.ts';
 import { operationRoutes } from './routes/operations.ts';
 import { registryRoutes } from './routes/registry.ts';
@@ -163,6 +164,7 @@ function routesOf(deps: Deps, metrics: MetricsPorts | undefined): Routes {
     ...volumeArchiveRoutes(deps),
     ...operationRoutes(deps),
     ...registryRoutes(deps),
+    ...keyRoutes(deps),
   };
 }
 

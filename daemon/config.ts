@@ -3,6 +3,7 @@
  * `addDaemonOptions` lets commander parse the flags and variables. `readConfig` then adds the file, and checks how the settings combine.
  */
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { newestLevel } from '../domain/store/format/levels.ts';
 import type { Labels } from '../domain/model/spec.ts';
@@ -210,3 +211,7 @@ export function unknownVariables(env: Readonly<Record<string, string | undefined
   const known = new Set([...allSettings.map(envOf), levelVariable]);
   return Object.keys(env).filter((name) => name.startsWith('NATSWARM_') && !known.has(name));
 }
+
+/** Returns the API socket that only root can open. The dashboard, the metrics listener and the sessions of SSH keys use it. */
+export const internalSocketOf = ({ runDir }: Pick<Config, 'runDir'>): string =>
+  join(runDir, 'api.sock');

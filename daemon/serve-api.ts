@@ -10,7 +10,7 @@ import type { Report } from '../lib/report.ts';
 import { stopwatches } from '../lib/stopwatch.ts';
 import { tracer } from '../lib/tracer.ts';
 import { httpUrl, isTcp } from './api-url.ts';
-import type { Config } from './config.ts';
+import { type Config, internalSocketOf } from './config.ts';
 import { superviseDashboard } from './supervise-dashboard.ts';
 import { certificateTools } from './manager/certificate-tools.ts';
 import type { NodeFiles } from './node/node-files.ts';
@@ -56,8 +56,7 @@ export async function serveApi(
   sockets: readonly ApiSocket[],
   log: Report,
 ): Promise<() => Promise<void>> {
-  // The dashboard and the metrics listener use this internal socket.
-  const socketPath = join(config.runDir, 'api.sock');
+  const socketPath = internalSocketOf(config);
   await api.listen(`unix://${socketPath}`, { mode: 0o600, group: 'root' });
   const closeRemotes = await serveRemotes(api, config, log);
   const endMetrics = await serveMetrics(config.metricsAddr, socketPath);

@@ -7,6 +7,8 @@ import { FileArchive } from '../bus/journal/archive.ts';
 import type { BusConnection } from '../bus/nats/bus.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { Report } from '../lib/report.ts';
+import { serveKeyRequests, sshdSettings } from './manager/authorized-keys.ts';
+import { internalSocketOf } from './config.ts';
 import { version } from './version.ts';
 import type { ManagerWiring } from './wiring.ts';
 
@@ -66,8 +68,12 @@ export function startServingClients(
     nodeId,
     version,
   });
+  const socket = internalSocketOf(config);
+  const keyPorts = { read: () => manager.read(), socket, settings: sshdSettings };
+  const endKeys = serveKeyRequests(bus, nodeId, keyPorts, log);
   return () => {
     end();
+    endKeys();
     return archive.close();
   };
 }

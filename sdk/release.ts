@@ -20,22 +20,27 @@ export const historyIn = async (
   stack: string,
 ): Promise<StackHistory | undefined> => (await call('release.list', { stack }))[0];
 
+/** The operations that wait for their turn. A key's rollback waits only for an administrator's release. */
+type QueuedOperation = 'release.submit' | `stack.${'ship' | 'restart' | 'rollback'}`;
+
 /** Submits a release. While the stack is busy with others, it waits in the stack's queue, and reports its place to `onWait`. */
-export async function submitInTurn(
-  call: ReleaseCall,
-  request: RequestOf<'release.submit'>,
+export async function submitInTurn<Name extends QueuedOperation>(
+  call: Call<NoInfer<Name> | 'release.wait'>,
+  name: Name,
+  request: RequestOf<Name> & { readonly id: string; readonly key?: string | undefined },
   onWait: (place: ResponseOf<'release.wait'>) => void,
   signal?: AbortSignal,
-): Promise<ResponseOf<'release.submit'>> {
+): Promise<ResponseOf<Name>> {
   const { id, key = crypto.randomUUID() } = request;
+  const turn = { id, key, ...(name !== 'release.submit' && { isShip: true }) };
   for (;;) {
     try {
-      return await call('release.submit', { ...request, key });
+      return await call(name, { ...request, key });
     } catch (error) {
       signal?.throwIfAborted();
       if (!hasReason(error, 'stack-busy')) throw error;
     }
-    for await (const place of poll(() => call('release.wait', { id, key }), 5 * everyMs, signal)) {
+    for await (const place of poll(() => call('release.wait', turn), 5 * everyMs, signal)) {
       // It is this caller's turn when nobody is ahead in the queue and no release of the stack is unfinished.
       if (place.Ahead === 0 && place.Release === undefined) break;
       onWait(place);
@@ -83,5 +88,20 @@ export async function* followFetch(
     yield release;
     // `Unapplied` means that the release has not changed the stack yet, because it is still fetching its images.
     if (!release.Unapplied || hasEnded(release)) return;
+  }
+}
+
+/** Yields a release like `followRelease`, with no more than the permission `view:STACK`. */
+export async function* followShip(
+  call: Call<'stack.status'>,
+  stack: string,
+  id: string,
+  signal?: AbortSignal,
+): AsyncGenerator<ReleaseView, void> {
+  const read = (): Promise<ResponseOf<'stack.status'>> =>
+    call('stack.status', { id: stack, release: id });
+  for await (const { Release: release } of poll(read, everyMs, signal)) {
+    if (release) yield release;
+    if (!release || hasEnded(release)) return;
   }
 }

@@ -43,6 +43,7 @@ import type { LogItem } from '../manager/remote/log-items.ts';
 import { type LogReading, TaskLogs } from '../manager/remote/task-logs.ts';
 import { type NodeTree, treesOf, treesOfClients } from '../manager/remote/trees.ts';
 import { openTunnel } from '../manager/remote/tunnel.ts';
+import { authorizeKeysOn } from '../manager/remote/keys.ts';
 import { usageOn } from '../manager/remote/usage.ts';
 import { packBackup } from '../manager/replica/backup.ts';
 import { isManager } from './identity.ts';
@@ -373,6 +374,8 @@ export class SwarmNode {
   readonly probeTunnel = (nodeId: string, peerIds: readonly string[]) =>
     probeTunnelOn(this.#reach.bus, nodeId, peerIds);
   readonly usageOn = (nodeId: string) => usageOn(this.#reach.bus, nodeId);
+  readonly authorizeKeys = (nodeId: string, isDry: boolean) =>
+    authorizeKeysOn(this.#reach.bus, nodeId, isDry);
   readonly disks = async () => disksOf(this.#reach.bus, await this.read());
   readonly snapshots = (id: string, request: SnapshotsRequest) =>
     snapshotsOn(this.#reach.bus, id, request);

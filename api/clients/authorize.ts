@@ -1,6 +1,7 @@
 import {
   mayLearnOfAbsence,
   requirePermission,
+  requireStackPermission,
 } from '../../domain/interface/clients/permissions.ts';
 import { Fault } from '../../domain/common/errors.ts';
 import { isId } from '../../domain/common/ids.ts';
@@ -27,9 +28,10 @@ export async function authorizeRequest(
   request: Given,
 ): Promise<Given> {
   const { permission } = definition;
-  // Only these two permissions can be limited to certain services or stacks. For the others, the operation alone decides.
+  // Only these two permissions concern a service. For the others, the operation decides, and for a key the stack.
   if (permission !== 'service' && permission !== 'logs') {
-    requirePermission(client, operation, definition);
+    if (definition.forStack) requireStackPermission(client, operation, request);
+    else requirePermission(client, operation, definition);
     const isOfNetwork = operation.startsWith('network.') && 'id' in request;
     return isOfNetwork ? { id: networkIdOf(await manager.read(), String(request['id'])) } : request;
   }

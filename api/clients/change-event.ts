@@ -1,6 +1,7 @@
 import { isDown, isNewlyLost } from '../../domain/model/node-state.ts';
 import type { ActionOf, DataOf, EventKind } from '../../domain/interface/events/schemas.ts';
 import { compareText } from '../../domain/common/ids.ts';
+import { authorOf } from '../../domain/releases/history.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { isJob, jobEndOf, jobRunOf } from '../../domain/model/mode.ts';
 import type { Node, Service, Task } from '../../domain/model/objects.ts';
@@ -290,14 +291,15 @@ function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | u
   if (after === undefined || after.outcome === before?.outcome) return undefined;
   // A release is one deploy of a stack. `restores`: the number of the release that a rollback returns to. `isRepeat`: the deploy repeats
   // the release with the same number, changing at most replica counts.
-  const { stack, number, outcome, restores, isRepeat, failure } = after;
+  const { stack, number, outcome, restores, isRepeat, commit, failure } = after;
   // The services' own error messages are left out, because they may quote the services' output.
   const error =
     failure &&
     `${listed(failure.services.map(({ name }) => name))} ${failure.what}`
       .trim()
       .slice(0, limits.clientEventTextMax);
-  const data = compact({ id, name: stack, number, restores, isRepeat, error });
+  const author = authorOf(after) || undefined;
+  const data = compact({ id, name: stack, number, restores, isRepeat, author, commit, error });
   return { kind: 'release', action: outcome, stack, name: stack, data };
 }
 

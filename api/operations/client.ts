@@ -4,6 +4,9 @@ import { Fault } from '../../domain/common/errors.ts';
 import { compareText } from '../../domain/common/ids.ts';
 import type { Client } from '../../domain/model/client.ts';
 import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
+import { shipReachOf } from '../../domain/interface/clients/key-reach.ts';
+import { keysOf } from '../../domain/interface/clients/keys.ts';
+import { hostOfNode } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
 import { type Deps, withoutIdempotencyKey } from '../call.ts';
 import { consumersOf, standbyActorsOf } from '../clients/consumer-view.ts';
@@ -12,7 +15,7 @@ import { pick, required } from '../resolve.ts';
 import { metaOf } from '../view/meta.ts';
 import { textOf } from '../view/readable.ts';
 import { past } from '../watch/past.ts';
-import type { Handlers } from './handler.ts';
+import { type Handlers, responseOf } from './handler.ts';
 
 /** The operations that manage bus clients: external programs with their own certificate and permissions. */
 export const clientHandlers: Handlers = {
@@ -50,6 +53,21 @@ export const clientHandlers: Handlers = {
       throw error;
     });
   },
+  async 'client.create-key'({ swarm }, { name, allow, publicKey }, caller) {
+    const spec = { Name: name, Allow: allow, PublicKey: publicKey };
+    const made = await swarm.command('client.create', { spec, ...withoutIdempotencyKey(caller) });
+    return { ...responseOf(made), Reach: shipReachOf(await swarm.read(), allow) };
+  },
+  async 'client.authorize'({ swarm }, { dryRun = false }) {
+    const view = await swarm.read();
+    if (dryRun && keysOf(view).length === 0) return [];
+    const reports = Array.from(view.managers(), async ({ id }) => ({
+      ID: id,
+      Hostname: hostOfNode(view, id),
+      ...(await swarm.authorizeKeys(id, dryRun)),
+    }));
+    return (await Promise.all(reports)).sort((a, b) => compareText(a.Hostname, b.Hostname));
+  },
   'client.certify': async (deps, { id, request }) =>
     grantClient(deps, getStandaloneClient(await deps.swarm.read(), id).id, request),
   async 'client.remove'({ swarm }, { id }, caller) {
@@ -70,6 +88,8 @@ export async function grantClient(
   const view = await swarm.read();
   const cluster = view.cluster();
   if (cluster === undefined) throw new Fault('Unavailable', 'there is no cluster');
+  if (view.get('client', id)?.spec.PublicKey !== undefined)
+    throw new Fault('FailedPrecondition', 'this client is an SSH key, which has no certificate');
   return {
     ID: id,
     Certificate: await signClient(cluster, id, request),

@@ -19,6 +19,7 @@ import { registryHandlers } from './registry.ts';
 import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
 import { serviceStatusHandlers } from './service-status.ts';
+import { shipHandlers } from './ship.ts';
 import { volumeHandlers } from './volume.ts';
 
 /** The handlers of the operations. An operation without one is forwarded to the leader's command of the same name. */
@@ -30,6 +31,7 @@ export const handlers: Handlers = {
   ...dispatchHandlers,
   'service.rebalance': rebalance,
   ...releaseHandlers,
+  ...shipHandlers,
   ...volumeHandlers,
   ...recoveryHandlers,
   ...alertHandlers,

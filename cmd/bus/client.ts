@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { operationsAt } from '../../client/client.ts';
+import { Client, operationsAt } from '../../client/client.ts';
 import { validPermissionsText } from '../../domain/interface/clients/permissions.ts';
 import { columns } from '../../lib/columns.ts';
 import { daemonCommand, hostFlag } from '../../client/host.ts';
@@ -17,19 +17,29 @@ interface HostOption {
 export function addClientCommands(program: Command): void {
   const client = program.command('client').description('manage bus clients and their permissions');
   client
-    .command('create <NAME> <DIR>')
-    .description('create a bus client and write its credentials to DIR')
+    .command('create <NAME> <PATH>')
+    .description('create a bus client and write its credentials to the directory PATH')
     .requiredOption(
       '--allow <PERMISSION...>',
       `${validPermissionsText}. Permission to change any service’s spec is equivalent to root on every node`,
     )
+    .option('--ssh', 'create an SSH key in the file PATH instead, for view:STACK and ship:STACK')
     .option(...hostFlag)
     .option(...replaceFlag)
-    .action((name: string, dir: string, options: CreateOptions) =>
+    .action((name: string, path: string, options: CreateOptions) =>
       runAndExit(async () =>
-        (await import('./credentials.ts')).create(name, resolve(dir), options),
+        options.ssh
+          ? (await import('../key/authorize.ts')).createKey(name, resolve(path), options)
+          : (await import('./credentials.ts')).create(name, resolve(path), options),
       ),
     );
+  daemonCommand(
+    client,
+    'authorize',
+    'authorize all SSH keys on all managers, such as a new one',
+  ).action(({ host }: HostOption) =>
+    runAndExit(async () => (await import('../key/authorize.ts')).authorizeKeys(host)),
+  );
   daemonCommand(
     client,
     'renew <DIR>',
@@ -58,13 +68,11 @@ export function addClientCommands(program: Command): void {
       return JSON.stringify([found], undefined, 4);
     }),
   );
-  daemonCommand(client, 'rm <NAME>', 'remove a client and revoke its certificate').action(
-    (name: string, { host }: HostOption) =>
-      runAndExit(async () => {
-        await operationsAt(host)('client.remove', { id: name });
-        return name;
-      }),
-  );
+  daemonCommand(
+    client,
+    'rm <NAME>',
+    'remove a client and revoke its certificate or SSH key',
+  ).action((name: string, { host }: HostOption) => runAndExit(() => remove(host, name)));
   daemonCommand(
     client,
     'rm-consumer <NAME> <CONSUMER>',
@@ -77,6 +85,16 @@ export function addClientCommands(program: Command): void {
   );
 }
 
+async function remove(host: string | undefined, name: string): Promise<string> {
+  const client = await Client.at(host);
+  const all = await client.call('client.list', {});
+  const isKey = all.some(
+    ({ ID, Spec }) => Spec.PublicKey && (Spec.Name === name || ID.startsWith(name)),
+  );
+  await (await import('../key/authorize.ts')).removeClient(client, name, isKey);
+  return name;
+}
+
 async function list(host: string | undefined, format: string | undefined): Promise<string> {
   const clients = await operationsAt(host)('client.list', {});
   if (format === 'json') return JSON.stringify(clients);
@@ -84,7 +102,7 @@ async function list(host: string | undefined, format: string | undefined): Promi
     Spec.Name,
     ID,
     CreatedAt.slice(0, 10),
-    Spec.Allow.join(' '),
+    Spec.Allow.join(' ') + (Spec.PublicKey ? ' (SSH key)' : ''),
   ]);
   return columns([['NAME', 'ID', 'CREATED', 'ALLOWED'], ...rows], '   ').join('\n');
 }

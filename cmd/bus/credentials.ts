@@ -23,6 +23,7 @@ export interface CreateOptions {
   readonly host?: string;
   readonly allow: readonly string[];
   readonly replace?: boolean;
+  readonly ssh?: boolean;
 }
 
 /** Runs `natswarm client create`: registers a bus client and writes its credentials to `dir`. */

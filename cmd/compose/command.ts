@@ -33,6 +33,16 @@ export function addDeployCommand(program: Command): void {
     .option('--dry-run', 'preview changes without applying them')
     .option('--build', 'build images before deploying', true)
     .option('--no-build', 'do not build images')
+    .option(
+      '--images-from <STACK>',
+      'build nothing, and use the images of that stack’s last good release',
+    )
+    .addOption(
+      new Option('--keep-shipped', 'keep the images that keys have shipped').conflicts(
+        'replaceShipped',
+      ),
+    )
+    .option('--replace-shipped', 'replace shipped images, even with earlier ones')
     .addOption(pruneOption())
     .addOption(resolveImageOption())
     .option('--with-registry-auth', 'send registry credentials to the nodes')
@@ -46,7 +56,7 @@ export function addDeployCommand(program: Command): void {
     .option('--replace', 'take the place of an unfinished deploy of the stack, instead of waiting')
     .option(
       '--allow-unsafe',
-      'deploy even if an unsupported field weakens security, or a project directory lacks its earlier data',
+      'deploy even if an unsupported field weakens security, a project directory lacks its earlier data, the project has another name, or the stack loses its protection',
     )
     .option('--verbose', 'also print notes that need no action')
     .option(...hostFlag)

@@ -15,6 +15,7 @@ import type { Finding } from '../../domain/model/finding.ts';
 import { skewChecks } from './clocks.ts';
 import { engineSettingFindings } from './engine-settings.ts';
 import { renderFindings, unchecked } from './finding.ts';
+import { keyFindings } from './keys.ts';
 import { machineFindings } from './machine.ts';
 import { managerChecks, networkChecks } from './other-nodes.ts';
 import { type PeerChecks, peerFindings } from './peers.ts';
@@ -50,13 +51,14 @@ export async function examine({ host, stateDir, runDir, json }: DoctorOptions): 
   const peers: PeerChecks[] = [];
   if (info?.Swarm.ControlAvailable === true) {
     const swarm = findHost(host).then(swarmFindings).catch(unchecked('swarm', 'swarm'));
+    const keys = findHost(host).then(keyFindings).catch(unchecked('ssh-keys', 'SSH keys'));
     try {
       const trees = await getJsonOfAnyVersion<TreeOfNode[]>(host, '/natswarm/tree?cluster=1');
       peers.push(...skewChecks(trees, info.Swarm.NodeID));
     } catch (error) {
       findings.push(unchecked('clock', 'clocks')(error));
     }
-    findings.push(...[await swarm].flat());
+    findings.push(...[await swarm, await keys].flat());
   }
   const isWorker = info?.Swarm.LocalNodeState === 'active' && !info.Swarm.ControlAvailable;
   const settings = daemonSettings();

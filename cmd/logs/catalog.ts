@@ -57,12 +57,13 @@ export class Catalog {
   otherServices: ReadonlySet<string> = new Set();
   readonly #client: Client;
 
-  private constructor(client: Client, targets: readonly LogTarget[]) {
+  /** Creates a catalog, which is empty until its first refresh. */
+  constructor(client: Client, targets: readonly LogTarget[]) {
     this.#client = client;
     this.targets = targets;
   }
 
-  /** Creates a catalog, which is empty until its first refresh. Rejects if an argument names no stack, service or task. */
+  /** Creates a catalog for the arguments. Rejects if an argument names no stack, service or task. */
   static async of(client: Client, words: readonly string[]): Promise<Catalog> {
     const services = await client.get<readonly ApiService[]>('/services');
     const targets: LogTarget[] = [];

@@ -14,15 +14,25 @@ import { LogSource } from './source.ts';
 /** A quarter of the streams that the daemon allows for all clients. */
 const streamsMax = 32;
 
-/** Prints the past lines, and then follows the logs if that is requested. */
+/** Runs `natswarm logs`. */
 export async function showLogs(words: readonly string[], flags: LogFlags): Promise<undefined> {
-  const { since, until, tail = Number.POSITIVE_INFINITY } = flags;
+  const { since, until } = flags;
   if (since && until && until <= since) throw new Error('--until must be later than --since');
   const client = new Client(await findHost(flags.host));
+  return printLogs(client, Catalog.of(client, words), flags);
+}
+
+/** Prints the past lines of the selected tasks, and then follows the logs if that is requested. */
+export async function printLogs(
+  client: Client,
+  selected: Catalog | Promise<Catalog>,
+  flags: LogFlags,
+): Promise<undefined> {
+  const { since, until, tail = Number.POSITIVE_INFINITY } = flags;
   // This request for past events only checks that the swarm has a leader. Without one, it fails after a single wait, whereas each list
   // request would wait too, and then return outdated state.
   const leaderCheck = client.get(pastPath({ since: Date.now() }));
-  const [catalog] = await Promise.all([Catalog.of(client, words), leaderCheck]);
+  const [catalog] = await Promise.all([selected, leaderCheck]);
   await catalog.refresh();
   const source = new LogSource(client, since, until);
   const isFollowing = flags.follow === true && source.period.until > Date.now();

@@ -3,7 +3,7 @@ import type { ApiService, ApiTask } from '../../domain/model/docker-api.ts';
 import { dispatchLabels } from '../../domain/spec/job-template.ts';
 import { stackOf } from '../../domain/spec/labels/stack.ts';
 
-/** A stack, or a service with all or some of its tasks. */
+/** A stack, or a service with all or some of its tasks. With both names, the service counts only while it belongs to that stack. */
 export interface LogTarget {
   readonly stack?: string;
   /** The service's name. */
@@ -30,9 +30,8 @@ export const scopeOf = ({ Spec: { Name, Labels } }: ApiService): ServiceScope =>
 
 /** Reports whether the target selects tasks of this service. A job template stands for its jobs. */
 export const coversService = ({ stack, service }: LogTarget, scope: ServiceScope): boolean =>
-  stack === undefined
-    ? service === scope.service || service === scope.template
-    : stack === scope.stack;
+  (stack === undefined || stack === scope.stack) &&
+  (service === undefined || service === scope.service || service === scope.template);
 
 export const coversTask = (
   target: LogTarget,

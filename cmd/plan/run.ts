@@ -11,6 +11,7 @@ import { type PlanRow, planRow } from '../../compose/plan/plan.ts';
 import type { RehearsedCall } from '../../compose/plan/rehearsal.ts';
 import {
   rehearse,
+  type ReleaseOptions,
   rehearsedSubmission,
   withResolveImage,
 } from '../../compose/submit/submission.ts';
@@ -31,13 +32,18 @@ export interface PlanOptions extends StackDeployOptions {
   readonly keepsJobs?: boolean;
   /** Set for a preview of `natswarm deploy`, which has its own rules for failed registry lookups. */
   readonly isRelease?: boolean;
+  readonly releaseOptions?: ReleaseOptions;
 }
 
 /** Resolves with what `docker stack deploy` would change, or rejects with its error. Sets exit code 1 for a refusal, and 2 for changes. */
 export async function plan(stack: string, options: PlanOptions): Promise<string> {
   const daemon = await findHost(options.host);
   const { steps, cliOutput } = await rehearse(daemon, stack, options);
-  const submission = { ...rehearsedSubmission(stack, steps), prune: options.prune };
+  const submission = {
+    ...rehearsedSubmission(stack, steps),
+    ...options.releaseOptions,
+    prune: options.prune,
+  };
   const request = options.isRelease ? withResolveImage(submission, options) : submission;
   const verdict = await checkRelease(daemon, request);
   const rows = await rowsOf(daemon, steps, options, verdict);

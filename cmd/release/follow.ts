@@ -11,6 +11,8 @@ import { hasReason } from '../../domain/common/fault-reasons.ts';
 import { limits } from '../../domain/common/limits.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { shellWord } from '../../domain/common/shell.ts';
+import { counted, listed } from '../../domain/common/words.ts';
+import type { ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { HttpError } from '../../lib/http-error.ts';
 import { followRelease, type ReleaseCall, type ReleaseView } from '../../sdk/release.ts';
 import { aftermathOf } from './aftermath.ts';
@@ -36,7 +38,10 @@ export const isTooLarge = (error: unknown): boolean =>
   (error instanceof HttpError && error.status === 413) || hasReason(error, 'too-large');
 
 /** Returns a `call` that retries for up to `limitMs` while no manager responds, because an outage is not a failure of the release. */
-export function retryingCall({ call, stack }: StackApi, limitMs: number): ReleaseCall {
+export function retryingCall(
+  { call, stack }: Pick<StackApi, 'call' | 'stack'>,
+  limitMs: number,
+): StackApi['call'] {
   return (name, request) => {
     const narrator = new Narrator(printLine);
     return retry(() => call(name, request), {
@@ -54,11 +59,30 @@ export function retryingCall({ call, stack }: StackApi, limitMs: number): Releas
   };
 }
 
-function reportOf(api: StackApi, { What, Services }: NonNullable<ReleaseView['Failure']>) {
+/** Returns a function that shows what a submission waits for in the stack's queue. `advice` ends each line. */
+export function queueNarrator(
+  stack: string,
+  advice = '',
+): (place: ResponseOf<'release.wait'>) => void {
+  const narrator = new Narrator(printLine);
+  return ({ Ahead, Release, Author }) => {
+    const running = Release === undefined ? [] : [`release ${Release} by ${Author}`];
+    const queued = Ahead > 0 ? [counted(Ahead, 'earlier deploy')] : [];
+    const text = `waiting for ${listed([...running, ...queued])}${advice}`;
+    narrator.show([[stack, { state: 'waiting', text }]]);
+  };
+}
+
+/** Returns the report of a release's failure. `advice` returns its last line for a service that has failed. */
+export function reportOf(
+  api: StackApi,
+  { What, Services }: NonNullable<ReleaseView['Failure']>,
+  advice?: (service: string) => string,
+): Promise<string> {
   const named = Services.map(
     ({ Name, Text: text }): NamedProgress => [Name, { state: 'failed', text }],
   );
-  return failureReport(api, What, named);
+  return failureReport(api, What, named, advice);
 }
 
 export const progressOf = ({ Progress }: ReleaseView): readonly NamedProgress[] =>

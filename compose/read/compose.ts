@@ -1,5 +1,5 @@
 // Reads Compose projects by running `docker compose config`, which merges the files, interpolates variables and prints the result as JSON.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Outcome, type ProcessOptions, runProcess } from '../../lib/process.ts';
 import { routeSecretsIn, usingRouteSecrets, withRouteSecrets } from './route-secrets.ts';
@@ -160,6 +160,42 @@ export async function serviceNames(
     timeoutMs: rereadTimeoutMs,
   });
   return code === 0 ? stdout.trim().split('\n') : undefined;
+}
+
+/**
+ * Resolves with the `name` that the files declare, or with undefined if they have none or Compose cannot read them again. Compose
+ * normally replaces that name with the stack's or the directory's, and prints it as written only without interpolation and normalization.
+ */
+export async function declaredNameOf(
+  compose: Program,
+  { file = [], envFile = [], input }: ComposeOptions,
+  scratchDir: string,
+): Promise<string | undefined> {
+  const isRereadable = (path: string): boolean =>
+    path === '-' || statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  if (![...file, ...envFile].every(isRereadable)) return undefined;
+  const read = async (...args: readonly string[]): Promise<Readonly<Record<string, string>>> => {
+    const all = [
+      ...envFile.flatMap((one) => ['--env-file', one]),
+      '--project-name=unused',
+      ...args,
+    ];
+    const { code, stdout } = await run(compose, all, { input, timeoutMs: rereadTimeoutMs });
+    return code === 0 ? (JSON.parse(stdout) as Record<string, string>) : {};
+  };
+  const fileArgs = file.flatMap((one) => ['--file', one]);
+  const { name } = await read(
+    ...fileArgs,
+    ...printConfigArgs,
+    '--no-interpolate',
+    '--no-normalize',
+  );
+  if (!name?.includes('$')) return name;
+  // That variable is the stack's name, so it says nothing about the files.
+  if (name.includes('COMPOSE_PROJECT_NAME')) return undefined;
+  const nameFile = join(scratchDir, 'name.json');
+  writeFileSync(nameFile, JSON.stringify({ services: {}, 'x-name': name }));
+  return (await read(...printTemporaryArgs(nameFile, projectDirOf(file))))['x-name'] || undefined;
 }
 
 /** Converts a stack name to a valid Compose project name, which allows fewer characters. */

@@ -52,6 +52,7 @@ export async function failureReport(
   api: Pick<StackApi, 'host' | 'stack' | 'list' | 'logs'>,
   outcome: string,
   failing: readonly NamedProgress[],
+  advice = dockerAdvice,
 ): Promise<string> {
   // Errors are ignored here, because the report is needed most when the swarm does not respond.
   const [services, tasks] = await Promise.all([
@@ -73,9 +74,12 @@ export async function failureReport(
     ...failing.map(([name, { text }]) => `  ${namedLine(name, text)}`),
     ...(await Promise.all(details)).flat(),
     ...(waiting ? [orderAdvice(waiting)] : []),
-    `Run "docker service logs ${shellWord(first)}" or "docker service ps --no-trunc ${shellWord(first)}" for details.`,
+    advice(first),
   ].join('\n');
 }
+
+const dockerAdvice = (service: string): string =>
+  `Run "docker service logs ${shellWord(service)}" or "docker service ps --no-trunc ${shellWord(service)}" for details.`;
 
 /** Returns the deployed service with this full name. Returns undefined for the name of a node, a site or the swarm. */
 const serviceNamed = (name: string, { services }: FailedStack): Service | undefined =>

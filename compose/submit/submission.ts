@@ -7,6 +7,9 @@ import { stackDeploy, type StackDeployOptions } from './stack-deploy.ts';
 /** The request that submits a release. It is built by recording the API calls of `docker stack deploy`, which is called a rehearsal. */
 export type Submission = RequestOf<'release.submit'>;
 
+/** The fields of a submission that `docker stack deploy` knows nothing of. */
+export type ReleaseOptions = Pick<Submission, 'project' | 'allowUnsafe' | 'shipped' | 'imagesFrom'>;
+
 /** Reports whether the call creates a secret or network with its own driver. Only the daemon's regular routes can query such a driver. */
 function hasOwnDriver({ noun, verb, body }: RehearsedCall): boolean {
   const { Driver = '' } = (body ?? {}) as { readonly Driver?: unknown };

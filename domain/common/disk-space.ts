@@ -51,6 +51,7 @@ const growing: ReadonlySet<string> = new Set([
   'proxy.enable',
   'release.submit',
   'release.check',
+  'stack.ship',
 ]);
 
 const fullText =

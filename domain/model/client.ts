@@ -13,4 +13,6 @@ export interface Client extends Stored {
 export interface ClientSpec extends Annotations {
   /** Its permissions (`domain/interface/clients/permissions.ts`). */
   readonly Allow: readonly string[];
+  /** The SSH public key of a key (`domain/interface/clients/keys.ts`). Such a client has no certificate. */
+  readonly PublicKey?: string;
 }

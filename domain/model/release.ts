@@ -62,6 +62,10 @@ export interface Release extends Stored {
   readonly author?: string;
   readonly commit?: string;
   readonly key?: string;
+  /** What the stack's last full deploy came from. Each release passes it on, so that it outlives the retained history. */
+  readonly origin?: ReleaseOrigin;
+  /** It changes at most the images of marked services, or restarts them (`domain/interface/commands/ship.ts`). */
+  readonly isShip?: true;
   /** The submitter's identity, as the manager has verified it. */
   readonly sender?: string;
   readonly content: StackContent;
@@ -96,13 +100,20 @@ export interface Release extends Stored {
     readonly until: number;
     /** The number of a release that has gone ahead of this deploy, which is then refused. */
     readonly overtakenBy?: number;
+    readonly isShip?: true;
   }[];
   /** On the newest release: since when the stack has no services. */
   readonly removedAt?: number;
 }
 
+export interface ReleaseOrigin {
+  /** The `name` that its Compose file declared. */
+  readonly project?: string;
+  readonly commit?: string;
+}
+
 export interface ReleaseRequest {
-  readonly command: 'release.submit' | 'release.rollback';
+  readonly command: `release.${'submit' | 'rollback'}` | `stack.${'ship' | 'rollback' | 'restart'}`;
   /** The command's body, which has the values of secrets. */
   readonly json: string;
   readonly baseline?: Baseline;
@@ -197,6 +208,8 @@ export interface ReleaseWork {
   readonly unchanged?: UnchangedServices;
   /** Snapshot of the stack before the release. It is present only if a failure is to be rolled back. */
   readonly before?: StackContent;
+  /** The names of the services to which a ship has given new images. Its rollback restores only those images. */
+  readonly shipped?: readonly string[];
   /** The services that were already not running before the release. The rollback does not wait for them. */
   readonly broken?: readonly string[];
   /** The secrets, configs and networks that the release has created. The rollback removes them. */

@@ -1,4 +1,5 @@
-import type { Release } from '../model/release.ts';
+import type { Release, ReleaseOrigin } from '../model/release.ts';
+import { compact } from '../common/compact.ts';
 import type { Change } from '../store/changes.ts';
 import type { View } from '../store/view.ts';
 
@@ -75,9 +76,25 @@ export function predecessorOf(view: View, { id, stack, restores }: Release): Rel
 export const unfinishedOf = (view: View, stack: string): Release | undefined =>
   releasesOf(view, stack).find(({ work }) => work);
 
-/** Returns the release for which a new deploy has to wait, if there is one. */
-export function blockingReleaseOf(view: View, stack: string, now: number): Release | undefined {
+/** Returns the newest release that ran well, or else the newest good one. */
+export function lastGoodOf(view: View, stack: string): Release | undefined {
+  const history = historyOf(view, stack);
+  return history.findLast(ranWell) ?? history.findLast(isGood);
+}
+
+/** Returns what the last full deploy up to this release came from. Releases of 0.7 and earlier have only their own commit. */
+export const originOf = (release: Release | undefined): ReleaseOrigin =>
+  release?.origin ?? compact({ commit: release?.commit });
+
+/** Returns the release for which a new deploy has to wait, if there is one. A ship waits even for one that nobody attends. */
+export function blockingReleaseOf(
+  view: View,
+  stack: string,
+  now: number,
+  isShip = false,
+): Release | undefined {
   const release = fetchingOf(view, stack) ?? unfinishedOf(view, stack);
+  if (isShip) return release;
   // every release gets a first minute, so that two deploys in a row do not overlap
   if (release === undefined || now - release.meta.createdAt < detachedMs) return release;
   // A program that has never called `release.attend` does not count as gone, because it may be waiting for the release's event.

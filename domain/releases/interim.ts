@@ -7,7 +7,6 @@
  * 3. A release needs the services that it changes, the jobs that it runs, and all their dependencies. If somebody has removed a needed
  *    service, the release creates that service again.
  */
-import { imageOfService } from '../orchestration/images/in-use.ts';
 import { withImageOf } from '../orchestration/images/with-image.ts';
 import { isJob } from '../model/mode.ts';
 import type { Baseline, StackContent } from '../model/release.ts';
@@ -22,6 +21,7 @@ import type { View } from '../store/view.ts';
 import { comparable, contentOf, newestOf, servicesOf, withUnusedFiles } from './content.ts';
 import { unfinishedOf } from './history.ts';
 import { mergeSpec } from './merge-spec.ts';
+import { hasSameImage } from './shipped.ts';
 
 const specIn = (services: StackContent['services'], name: string): ServiceSpec | undefined =>
   services.find(({ spec }) => spec.Name === name)?.spec;
@@ -62,9 +62,6 @@ function fallbacksOf(view: View, stack: string): Baseline['fallbacks'] {
     ...restorable.map((spec) => ({ name: spec.Name, spec })),
   ];
 }
-
-const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
-  imageOfService({ spec: a }) === imageOfService({ spec: b });
 
 /** Reports whether a release changes the service or runs it. A deploy runs every job except templates and scheduled jobs. */
 const isAffected = (base: ServiceSpec | undefined, spec: ServiceSpec): boolean =>

@@ -9,6 +9,7 @@
  * The label does not restrict anybody: `docker service update --label-rm` ends the protection.
  */
 import { daemonFault, type Fault } from '../common/errors.ts';
+import { printableLine } from '../common/printable.ts';
 import { shellWord } from '../common/shell.ts';
 import { jobEndOf } from '../model/mode.ts';
 import type { Service } from '../model/objects.ts';
@@ -53,6 +54,18 @@ const protectedFault = (what: string, { Name }: ServiceSpec): Fault =>
     'FailedPrecondition',
     `${what} is protected. To end that, run "docker service update --label-rm ${protectLabel} ${shellWord(Name)}"`,
   );
+
+/**
+ * Throws if a deploy has the files of another project than the stack came from. Both are the `name` that a Compose file declares, and
+ * a file without one fits every stack.
+ */
+export function requireSameProject(stack: string, present?: string, given?: string): void {
+  if (!present || !given || present === given) return;
+  throw daemonFault(
+    'FailedPrecondition',
+    `stack ${stack} was deployed from the project ${present}, but these files have the name ${printableLine(given)}. If you intend that, run "natswarm deploy" with --allow-unsafe`,
+  );
+}
 
 /**
  * Throws if a deploy would end the service's protection (rules 2 and 3).

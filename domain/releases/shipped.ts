@@ -7,8 +7,10 @@
  */
 import { compact } from '../common/compact.ts';
 import { daemonFault } from '../common/errors.ts';
+import { sameData } from '../common/same-data.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { imageOfService } from '../orchestration/images/in-use.ts';
+import { imageInFile, imageOf, withImage } from '../orchestration/images/preserved-digest.ts';
 import { withImageOf } from '../orchestration/images/with-image.ts';
 import { repositoryOf, shortImageName } from '../spec/image.ts';
 import { stackOf } from '../spec/labels/stack.ts';
@@ -32,17 +34,21 @@ const deployedImageOf = (spec: ServiceSpec): Image => spec.DeployedImage ?? imag
 export const shipRepositoryOf = (spec: ServiceSpec): string =>
   repositoryOf(deployedImageOf(spec).Image);
 
-/** Returns the spec with the image of `source` as a shipped one. */
-export const withShippedImage = (spec: ServiceSpec, source: ServiceSpec): ServiceSpec => ({
-  ...withImageOf(spec, source),
-  DeployedImage: deployedImageOf(spec),
-});
+/** Returns the spec with the image of `source`. That counts as shipped, unless it is the image of the last full deploy. */
+export function withShippedImage(spec: ServiceSpec, source: ServiceSpec): ServiceSpec {
+  const deployed = deployedImageOf(spec);
+  const DeployedImage = sameData(deployed, imageIn(source)) ? undefined : deployed;
+  return compact({ ...withImageOf(spec, source), DeployedImage });
+}
+
+/** Reports whether two specs have the same image, under the same name. */
+export const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
+  imageOfService({ spec: a }) === imageOfService({ spec: b });
 
 /** Returns an updated spec that still counts as shipped if its image has not changed. Clients cannot send `DeployedImage` back. */
 export function withDeployedImageOf(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { DeployedImage } = present;
-  const isUnchanged = imageOfService({ spec }) === imageOfService({ spec: present });
-  return DeployedImage && isUnchanged ? { ...spec, DeployedImage } : spec;
+  return DeployedImage && hasSameImage(spec, present) ? { ...spec, DeployedImage } : spec;
 }
 
 /** Returns the spec that a deploy gives a service, which may run a shipped image. Throws if that would be a downgrade (rule 2). */
@@ -60,8 +66,22 @@ export function specAfterDeploy(
   if (choice === 'replace' || isSameContent(wanted, running) || !isEarlier()) return deployed;
   throw daemonFault(
     'FailedPrecondition',
-    `the deploy would replace the shipped image ${nameOf(running)} with the earlier ${nameOf(wanted)}. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,
+    `the deploy would replace the shipped image ${nameOf(running)} with ${nameOf(wanted)}, which the service has had before. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,
   );
+}
+
+/**
+ * Returns a submitted spec with the image that its file names. With `--resolve-image changed` or `never`, the docker CLI sends the
+ * service's present image instead if the file is unchanged, so the shipped image could never be replaced.
+ */
+export function withImageOfFile(spec: unknown, present: ServiceSpec | undefined): unknown {
+  const named = imageInFile(spec);
+  const deployed = present?.DeployedImage;
+  if (!deployed || named === undefined || imageOf(spec).Image !== imageOf(present).Image)
+    return spec;
+  if (nameOf({ Image: named }) === nameOf(imageIn(present))) return spec;
+  const isAsDeployed = nameOf({ Image: named }) === nameOf(deployed);
+  return withImage(spec, { Image: isAsDeployed ? deployed.Image : named });
 }
 
 /** Returns the image of the last full deploy, and those that the service has in the stack's kept releases. */

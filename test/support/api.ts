@@ -5,6 +5,7 @@ import { request } from 'node:http';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { KeysReport } from '../../bus/key-bodies.ts';
 import type { LogOptions } from '../../actors/agent/ports/executor.ts';
 import type { ContainerPlace } from '../../actors/agent/ports/networks.ts';
 import type { ByteStream } from '../../actors/byte-stream.ts';
@@ -295,6 +296,9 @@ export class FakeSwarm implements LocalSwarm {
   readonly usages = new Map<string, ReadonlyMap<string, Used>>();
   async usageOn(nodeId: string): Promise<ReadonlyMap<string, Used> | undefined> {
     return this.usages.get(nodeId);
+  }
+  async authorizeKeys(): Promise<KeysReport> {
+    return { Error: 'it does not respond' };
   }
   keptTaskIds(): readonly string[] {
     return [];

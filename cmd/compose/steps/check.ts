@@ -7,6 +7,7 @@ import { expectedReads } from '../../../compose/plan/read-ahead.ts';
 import type { StackDeployOptions } from '../../../compose/submit/stack-deploy.ts';
 import {
   rehearse,
+  type ReleaseOptions,
   rehearsedSubmission,
   type Submission,
 } from '../../../compose/submit/submission.ts';
@@ -20,7 +21,8 @@ import type { Translation } from './translate.ts';
 /** A stack that has passed the checks, and whose stack file is on the disk. */
 export interface CheckedStack {
   /** The options with which `docker stack deploy` reads that file. */
-  readonly deployOptions: DeployOptions & StackDeployOptions;
+  readonly deployOptions: DeployOptions &
+    StackDeployOptions & { readonly releaseOptions: ReleaseOptions };
   /** Replaces the content of the stack file. */
   readonly write: (stack: Fields) => void;
   /** Runs `docker stack deploy` without effect, and resolves with the specs that it would send. */
@@ -32,9 +34,10 @@ export interface CheckedStack {
 
 /** The third step of a deploy: writes the stack file, rejects if the stack cannot be placed or would lose data, and prepares its volumes. */
 export async function check(
-  { options, api, nodes, tracked, tempDir }: DeployContext,
+  { options, api, nodes, tracked, status, tempDir }: DeployContext,
   { definedServices }: Source,
-  { project, file, volumes, deployed, drifts }: Translation,
+  { project, file, volumes, deployed, drifts, imagesFrom }: Translation,
+  declaredName: string | undefined,
 ): Promise<CheckedStack> {
   const { host, stack } = api;
   const { dryRun = false, prune = false } = options;
@@ -44,7 +47,18 @@ export async function check(
     writeFileSync(stackPath, JSON.stringify(part), { mode: 0o600 });
   write(file.stack);
   const reads = expectedReads(stack, file.stack, options.resolveImage);
-  const deployOptions = { ...options, composeFile: [stackPath], expectedReads: reads };
+  const { allowUnsafe, keepShipped, replaceShipped } = options;
+  const shipped = keepShipped ? 'keep' : replaceShipped ? 'replace' : undefined;
+  // A manager of 0.7 refuses fields that it does not know.
+  const releaseOptions: ReleaseOptions = status
+    ? { project: declaredName, allowUnsafe, shipped, imagesFrom }
+    : {};
+  const deployOptions = {
+    ...options,
+    composeFile: [stackPath],
+    expectedReads: reads,
+    releaseOptions,
+  };
   const submission = async (): Promise<Submission> =>
     rehearsedSubmission(stack, (await rehearse(host, stack, deployOptions)).steps);
   const data = { client: new Client(host), stack, project, tracked, nodes };

@@ -12,6 +12,8 @@ import type { ApplyOptions } from '../../../compose/submit/apply.ts';
 import type { StackDeployOptions } from '../../../compose/submit/stack-deploy.ts';
 import type { LocalVolume } from '../../../domain/interface/operations/local-volume.ts';
 import type { ApiNode } from '../../../domain/model/docker-api.ts';
+import type { ResponseOf } from '../../../domain/interface/operations/mod.ts';
+import { ifNotFound } from '../../../lib/http-error.ts';
 import { printLine } from '../../release/follow.ts';
 
 export interface DeployOptions
@@ -25,6 +27,9 @@ export interface DeployOptions
   readonly dryRun?: boolean;
   readonly replace?: boolean;
   readonly allowUnsafe?: boolean;
+  readonly imagesFrom?: string;
+  readonly keepShipped?: boolean;
+  readonly replaceShipped?: boolean;
   readonly verbose?: boolean;
 }
 
@@ -35,6 +40,8 @@ export interface DeployContext {
   readonly nodes: readonly ApiNode[];
   /** The volumes and directories that the swarm tracks. */
   readonly tracked: readonly LocalVolume[];
+  /** The stack as it is now. It is undefined on a manager of 0.7, which knows neither protected stacks nor ships. */
+  readonly status: ResponseOf<'stack.status'> | undefined;
   /** The manager runs on this machine, so the project's paths exist on its node. */
   readonly isLocal: boolean;
   /** A private directory for the stack file and the contents of secrets. */
@@ -56,9 +63,18 @@ export async function connect(
   const facts = Promise.all([
     nodeList,
     settledVolumes(api, stack),
+    api.call('stack.status', { id: stack }).catch(ifNotFound),
     waitsForServices && requireServiceHealth(api.call, stack),
   ]);
   // If several requests fail, the error of `/nodes` is reported, because it explains best why a daemon cannot deploy.
-  const [nodes, tracked] = await facts.catch(() => nodeList.then(() => facts));
-  return { options, api, nodes, tracked, isLocal: api.host.url.startsWith('unix:'), tempDir };
+  const [nodes, tracked, status] = await facts.catch(() => nodeList.then(() => facts));
+  return {
+    options,
+    api,
+    nodes,
+    tracked,
+    status,
+    isLocal: api.host.url.startsWith('unix:'),
+    tempDir,
+  };
 }

@@ -1,6 +1,7 @@
 import { text } from 'node:stream/consumers';
 import {
   type ComposeOptions,
+  declaredNameOf,
   findCompose,
   type Program,
   type ReadProject,
@@ -13,6 +14,8 @@ import type { DeployOptions } from './context.ts';
 /** A project as Docker Compose has read it. */
 export interface Source extends ReadProject {
   readonly compose: Program;
+  /** The `name` that the files declare, as opposed to one from a directory, a variable or the command. Never rejects. */
+  readonly declaredName: Promise<string | undefined>;
   /** Lists the services of all profiles, which runs Compose again. */
   readonly definedServices: () => Promise<readonly string[] | undefined>;
 }
@@ -31,6 +34,7 @@ export async function readSource(
   return {
     ...read,
     compose,
+    declaredName: declaredNameOf(compose, files, tempDir).catch(() => undefined),
     definedServices: () => serviceNames(compose, files, read.project.name),
   };
 }

@@ -6,7 +6,13 @@ import { type Adapted, adaptProject } from '../../../compose/translate/adapt.ts'
 import { buildImages, type BuildInput, latestBuilds } from '../../../compose/translate/build.ts';
 import { type Build, builtServices, withBuiltImages } from '../../../compose/translate/images.ts';
 import type { ComposeServices } from '../../../compose/translate/service.ts';
-import { stackFile, type StackFile } from '../../../compose/translate/stack-file.ts';
+import type { ReleaseOptions } from '../../../compose/submit/submission.ts';
+import { withPromotedImages } from '../../../compose/translate/promoted-images.ts';
+import {
+  type ComposeProject,
+  stackFile,
+  type StackFile,
+} from '../../../compose/translate/stack-file.ts';
 import { listed } from '../../../domain/common/words.ts';
 import { traefikLabelWarnings } from '../../../domain/proxy/traefik-labels.ts';
 import { holdsNothing } from '../../../engine/holds-nothing.ts';
@@ -20,12 +26,13 @@ export interface Translation extends Adapted {
   readonly file: StackFile;
   /** The project files that new volumes start with. They are recorded when the stack is submitted. */
   readonly seeds: NewSeeds;
+  readonly imagesFrom?: ReleaseOptions['imagesFrom'];
 }
 
 /** The second step of a deploy: adapts the project to the swarm, builds its images, and makes the stack file. */
 export async function translate(context: DeployContext, source: Source): Promise<Translation> {
   const { options, api, nodes, tracked, isLocal, tempDir } = context;
-  const { build, dryRun = false, envFile = [], allowUnsafe = false } = options;
+  const { allowUnsafe = false } = options;
   // Over an SSH tunnel, the project and home directories exist only on this machine, so the nodes cannot bind-mount them.
   const clientDirs =
     api.host.tunnel === undefined ? [] : [source.projectDir, homedir()].filter(Boolean);
@@ -35,15 +42,25 @@ export async function translate(context: DeployContext, source: Source): Promise
   const seeds = await checkSeeds(api, adapted.volumes, source.projectDir, tracked);
   for (const line of await checkVolumeLabels(api.host, adapted.project.volumes ?? {}))
     warn(`Warning: ${line}`);
-  const builds = build && (await buildsOf(api, { ...source, envFile }, dryRun));
-  const project = builds
-    ? await withBuiltImages(adapted.project, builds, api, dryRun)
-    : adapted.project;
+  const { project, imagesFrom } = await withImages(context, source, adapted.project);
   // The translation needs the project directory only if there are other nodes, which lack it.
   const projectDir = nodes.length > 1 ? source.projectDir : undefined;
   const file = stackFile(project, { projectDir, filesDir: tempDir, values: source.values });
   printNotes(file, project.services ?? {}, options);
-  return { ...adapted, project, file, seeds };
+  return { ...adapted, project, file, seeds, imagesFrom };
+}
+
+/** Gives the services with `build` their images: new builds, those of another stack, or with `--no-build` the names in the files. */
+async function withImages(
+  { options, api }: DeployContext,
+  source: Source,
+  project: ComposeProject,
+): Promise<Pick<Translation, 'project' | 'imagesFrom'>> {
+  const { build, imagesFrom: from, dryRun = false, envFile = [] } = options;
+  if (from !== undefined) return withPromotedImages(project, api, from, dryRun ? warn : printLine);
+  if (!build) return { project };
+  const builds = await buildsOf(api, { ...source, envFile }, dryRun);
+  return { project: await withBuiltImages(project, builds, api, dryRun) };
 }
 
 /** Builds the project's images. A dry run builds nothing, and uses the most recent builds. */

@@ -13,7 +13,8 @@ import { stackOf } from '../../spec/labels/stack.ts';
  * The permissions of bus clients:
  * - `read`: view services, tasks, nodes, volumes and domains, and receive all events;
  * - `service:NAME`, `stack:NAME`: all operations on that service, or on the services of that stack, and their events;
- * - `services`: the same for all services, and `read`;
+ * - `view:STACK`: the status and the logs of that stack; `ship:STACK`: also new images for its marked services;
+ * - `services`: all operations on all services, and `read`;
  * - `logs`: read the logs of all services;
  * - `actors`: send events to the actors that other programs run, and follow their states;
  * - `service.scale` or another operation: this operation on all objects; `service.scale:NAME`: on that service;
@@ -23,10 +24,11 @@ import { stackOf } from '../../spec/labels/stack.ts';
  * Clients that may change the spec of any one service are root on the nodes.
  */
 const widePermissions = ['read', 'services', 'admin'] as const;
-const scopedPermissionForm = /^(service(?:\.[a-z]+)?|stack):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
+const scopedPermissionForm =
+  /^(service(?:\.[a-z]+)?|stack|view|ship):[a-zA-Z0-9][a-zA-Z0-9_-]{0,62}$/;
 
 export const validPermissionsText =
-  'read, logs, services, actors, admin, service:NAME, stack:NAME, events:KIND, and operations such as service.scale or service.scale:NAME';
+  'read, logs, services, actors, admin, service:NAME, stack:NAME, view:STACK, ship:STACK, events:KIND, and operations such as service.scale or service.scale:NAME';
 
 const actors = 'actors';
 const logs = 'logs';
@@ -43,6 +45,7 @@ const operationPermissions = operationsWhere(({ permission }) => permission !== 
 const servicePermissions = operationsWhere(
   ({ permission }, name) => name.startsWith('service.') && permission !== 'admin',
 );
+const scopedPrefixes = ['service', 'stack', 'view', 'ship', ...servicePermissions];
 /** The root-equivalent permissions, without their `:NAME` part. */
 export const rootPermissions: readonly string[] = [
   'admin',
@@ -68,7 +71,7 @@ export const suggestPermission = (word: string): string => didYouMean(word, [...
 /** Reports whether the word is a valid permission. A service or stack that it names need not exist. */
 export function isPermission(word: string): boolean {
   const prefix = scopedPermissionForm.exec(word)?.[1] ?? '';
-  return fixedPermissions.has(word) || ['service', 'stack', ...servicePermissions].includes(prefix);
+  return fixedPermissions.has(word) || scopedPrefixes.includes(prefix);
 }
 
 /**
@@ -98,7 +101,7 @@ export const mayReachActors = ({ spec: { Allow } }: Client): boolean =>
  * @param template the name of the template, if the operation concerns one of its jobs
  */
 export function requirePermission(
-  { spec: { Name, Allow } }: Client,
+  client: Client,
   operation: string,
   definition: Definition,
   service?: Pick<ServiceSpec, 'Name' | 'Labels'>,
@@ -109,7 +112,40 @@ export function requirePermission(
     definition.isForDispatchers && template !== undefined
       ? [dispatch, `${dispatch}:${template}`, `service:${template}`]
       : [];
-  const granting = [...permissionsFor(operation, definition, service), ...ofTemplate];
+  const ofStack = stackPermissionsFor(definition, stackOf(service?.Labels));
+  requireAny(client, [
+    ...permissionsFor(operation, definition, service),
+    ...ofTemplate,
+    ...ofStack,
+  ]);
+}
+
+/** Checks an operation on the stack `id`. A client that takes images `from` another stack must be allowed to view that stack. */
+export function requireStackPermission(
+  client: Client,
+  operation: string,
+  { id, from }: { readonly id?: unknown; readonly from?: unknown },
+): void {
+  const definition = busOperations.get(operation) as Definition;
+  const ofStack = stackPermissionsFor(definition, String(id));
+  requireAny(client, [...ofStack, ...permissionsFor(operation, definition)]);
+  if (from !== undefined) requireStackPermission(client, 'stack.status', { id: from });
+}
+
+/** Returns the permissions of keys that allow the operation on this stack. */
+function stackPermissionsFor(
+  { forStack }: Definition,
+  stack: string | undefined,
+): readonly string[] {
+  if (forStack === undefined || stack === undefined) return [];
+  return forStack === 'view' ? [`view:${stack}`, `ship:${stack}`] : [`ship:${stack}`];
+}
+
+/** Throws unless the client has one of these permissions. The refusal suggests the first. */
+function requireAny(
+  { spec: { Name, Allow } }: Client,
+  granting: readonly (string | undefined)[],
+): void {
   if (Allow.some((word) => granting.includes(word))) return;
   throw new Fault(
     'PermissionDenied',
@@ -154,6 +190,7 @@ const includedIn: Readonly<Record<string, readonly string[]>> = {
   logs: ['services'],
   service: ['services'],
   stack: ['services'],
+  view: ['services'],
 };
 
 /** Reports whether the client has this permission, or one that includes it. */
@@ -162,7 +199,7 @@ export function holdsPermission({ spec: { Allow } }: Client, word: string): bool
   const definition = busOperations.get(prefix);
   const wider = definition
     ? permissionsFor(prefix, definition, Name === undefined ? undefined : { Name, Labels: {} })
-    : (includedIn[prefix] ?? []);
+    : [...(includedIn[prefix] ?? []), ...(prefix === 'view' ? [`ship:${Name}`] : [])];
   return Allow.some((own) => own === word || own === 'admin' || wider.includes(own));
 }
 

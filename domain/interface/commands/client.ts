@@ -1,11 +1,22 @@
 import { isBarred } from '../../orchestration/sessions/flood.ts';
 import { clientOf } from '../../orchestration/sessions/client-identity.ts';
+import { teamsLevel } from '../../store/format/levels.ts';
+import { checkKey } from '../clients/keys.ts';
+import { requireFeature } from './feature.ts';
 import { checkPermissions } from '../clients/permissions.ts';
 import { isServiceClientName } from '../clients/service-clients.ts';
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import { clientLabel } from '../../spec/labels/client.ts';
-import { always, decode, listType, stringMap, struct, textType } from '../../model/decode.ts';
+import {
+  always,
+  decode,
+  listType,
+  omitEmpty,
+  stringMap,
+  struct,
+  textType,
+} from '../../model/decode.ts';
 import { invalid } from '../../spec/faults.ts';
 import { quote } from '../../spec/go-text.ts';
 import { type Change, patchOf } from '../../store/changes.ts';
@@ -16,6 +27,7 @@ const specType = struct('ClientSpec', {
   Name: always(textType()),
   Labels: always(stringMap),
   Allow: always(listType(textType())),
+  PublicKey: omitEmpty(textType()),
 });
 const nameForm = /^[a-zA-Z0-9](?:[\w.-]{0,62}[a-zA-Z0-9])?$/;
 
@@ -31,6 +43,10 @@ export const clientCreate: Command = command(
         `invalid name ${quote(Name)}: use at most 64 of a-z, A-Z, 0-9, "-", "_" and "."`,
       );
     checkPermissions(Allow);
+    if (spec.PublicKey !== undefined) {
+      requireFeature(view, teamsLevel, 'SSH keys');
+      checkKey(view, spec);
+    }
     const [same] = view.where('client', 'name', Name.toLowerCase());
     if (same !== undefined) throw new Fault('AlreadyExists', `client ${Name} already exists`);
     if (isServiceClientName(view, Name))

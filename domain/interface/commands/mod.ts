@@ -22,6 +22,7 @@ import * as recovery from './recovery.ts';
 import * as registry from './registry.ts';
 import * as release from './release.ts';
 import * as service from './service.ts';
+import * as ship from './ship.ts';
 import * as volume from './volume.ts';
 
 /** The modules whose exported commands are served. */
@@ -46,6 +47,7 @@ const modules: readonly object[] = [
   registry,
   release,
   service,
+  ship,
   volume,
   [createCommandFor, updateCommandFor, removeCommandFor, renewCommandFor].flatMap((of) => [
     of('secret'),

@@ -1,4 +1,5 @@
 import { checkGrants } from '../clients/service-clients.ts';
+import { shipOperations } from '../operations/ship.ts';
 import { Fault } from '../../common/errors.ts';
 import { limits } from '../../common/limits.ts';
 import type { Change } from '../../store/changes.ts';
@@ -19,7 +20,9 @@ export function decideOnce(
   const { idempotencyKey: key } = readBody(name, { idempotencyKey: field.text }, input);
   const decide = (): Decision => {
     const decision = command.decide(view, ctx, input);
-    checkGrants(view, ctx.sender, decision.rehearsed ?? decision.changes);
+    // An administrator who marks a service for ships also hands over the permissions of its tasks.
+    if (!Object.hasOwn(shipOperations, name))
+      checkGrants(view, ctx.sender, decision.rehearsed ?? decision.changes);
     return decision;
   };
   if (key === '') return decide();

@@ -2,45 +2,45 @@ import * as v from 'valibot';
 import { daemonFault } from '../../common/errors.ts';
 import { quorumSuggestions } from '../../maintenance/member-advice.ts';
 import type { Service } from '../../model/objects.ts';
-import type { Release, StackContent } from '../../model/release.ts';
+import type { Release } from '../../model/release.ts';
 import { releaseOperations } from '../operations/release.ts';
 import { unmatchedText } from '../../orchestration/planners/global.ts';
 import { keptTaskWarning } from '../../orchestration/planners/hold.ts';
-import { shellWord } from '../../common/shell.ts';
 import { compact } from '../../common/compact.ts';
 import { invalid } from '../../spec/faults.ts';
 import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
-import { contentOf, isSameContent, servicesOf, withUnusedFiles } from '../../releases/content.ts';
+import { contentOf, servicesOf, withUnusedFiles } from '../../releases/content.ts';
 import { unchangedIn } from '../../releases/excuses.ts';
 import {
   attendanceMs,
   authorOf,
   currentOf,
-  fetchingOf,
   historyOf,
   blockingReleaseOf,
   isGood,
-  numberedReleasesOf,
+  originOf,
   queueOf,
   ranWell,
   releasesOf,
   unfinishedOf,
 } from '../../releases/history.ts';
+import { requireSameProject } from '../../releases/protection.ts';
 import { uncheckedTemplates } from '../../releases/likely-nodes.ts';
-import { isFaulty, isStrandedRepeat } from '../../releases/review.ts';
 import { brokenServices } from '../../releases/standing.ts';
 import { patchOf } from '../../store/changes.ts';
 import type { Context, View } from '../../store/view.ts';
 import { checkDirectoriesOf, pathReports } from '../../volumes/discovery/directory-checks.ts';
 import { coveredVolumeWarnings } from '../../volumes/discovery/switched-volumes.ts';
-import { type Command, command, type Decision, field } from './command.ts';
+import { type Command, command, field } from './command.ts';
 import { foreignVolumeWarnings, refuseForeignVolumes } from './foreign-volumes.ts';
-import { beginRelease, type Submitter, shortText } from './releases/begin.ts';
+import { beginRelease, shortText } from './releases/begin.ts';
 import { checkSecrets } from './releases/check-secrets.ts';
 import { Deploy, nameIn } from './releases/deploy.ts';
 import { Draft } from './releases/draft.ts';
-import { defaultTargetOf, recordDrift, recordFirst } from './releases/record.ts';
+import { recordPresent, repeatsRelease } from './releases/record.ts';
+import { lastDeployWithoutEffect, rollbackTargetOf } from './releases/rollback-target.ts';
 import { Restore } from './releases/restore.ts';
+import { requireTurn, responseToRetry, waitersBefore } from './releases/turn.ts';
 
 /**
  * The commands for releases. A release is one deploy or rollback of a stack, and a stack runs one at a time while other deploys queue.
@@ -55,42 +55,6 @@ import { Restore } from './releases/restore.ts';
  *   services that it has stopped, and that are removed once its changes are certain to stay.
  * - A `Draft` collects the changes of several commands for one transaction. `draft.view` is the state with those changes.
  */
-
-/**
- * Returns the deploys that wait ahead of this one in the stack's queue.
- * Throws if a rollback or a replacement has overtaken this deploy, because the deploy would undo it.
- */
-function waitersBefore(view: View, stack: string, key: string | undefined, now: number) {
-  const queue = queueOf(view, stack, now);
-  const own = queue.find((one) => one.key === shortText(key));
-  if (own?.overtakenBy !== undefined)
-    throw daemonFault(
-      'FailedPrecondition',
-      `release ${own.overtakenBy} has overtaken this deploy, so nothing was deployed; run it again if you still want it`,
-    );
-  return queue.slice(0, own && queue.indexOf(own)).filter(({ overtakenBy }) => !overtakenBy);
-}
-
-/** Throws `stack-busy` if the stack has an unfinished release that blocks others, or if other deploys are ahead in its queue. */
-function requireTurn(view: View, { id: stack, key }: Submitter, now: number): void {
-  const blocking = blockingReleaseOf(view, stack, now);
-  const waitingAhead = waitersBefore(view, stack, key, now);
-  const busy = (why: string) =>
-    daemonFault('AlreadyExists', `stack ${stack} is busy: ${why}`, 'stack-busy');
-  if (blocking) throw busy(`release ${blocking.number}, by ${authorOf(blocking)}, has not ended`);
-  if (waitingAhead.length > 0) throw busy('other deploys are waiting');
-}
-
-/** Returns the response to a request that was sent again because its outcome was unknown, or undefined if the request is new. */
-function responseToRetry(view: View, { id: stack, key, fetched }: Submitter): Decision | undefined {
-  if (fetched) {
-    // The release may have been applied or replaced since its images were fetched.
-    const isStillWaiting = fetchingOf(view, stack)?.id === fetched;
-    return isStillWaiting ? undefined : { changes: [], result: {} };
-  }
-  const earlier = releasesOf(view, stack).find((one) => key && one.key === shortText(key));
-  return earlier && { changes: [], result: { id: earlier.id, number: earlier.number, steps: [] } };
-}
 
 /**
  * Returns the content and the release number to which a failed release rolls back.
@@ -114,6 +78,8 @@ export const releaseSubmit: Command = command(
     ...releaseOperations['release.submit'].request,
     services: preparedServices,
     reports: pathReports,
+    /** The commit of the release in `imagesFrom`. */
+    imagesCommit: field.text,
     via: field.text,
     fetched: field.text,
   },
@@ -124,14 +90,15 @@ export const releaseSubmit: Command = command(
     if (body.services.length === 0) throw invalid('a release needs at least one service');
     const retryResponse = responseToRetry(view, body);
     if (retryResponse) return retryResponse;
+    const { project } = originOf(currentOf(view, stack));
+    if (!body.allowUnsafe && servicesOf(view, stack).length > 0)
+      requireSameProject(stack, project, body.project);
     if (!body.replace && !body.fetched) requireTurn(view, body, ctx.now);
 
     // Step 1: record the stack's present state in its history, so that a rollback can return to it.
     const draft = new Draft(view, ctx);
     const contentBefore = contentOf(view, stack);
-    if (historyOf(view, stack).length === 0 && contentBefore.services.length > 0)
-      recordFirst(draft, stack, contentBefore);
-    const driftReleases = recordDrift(draft, stack);
+    const driftReleases = recordPresent(draft, stack);
     const current = currentOf(draft.view, stack);
     const unfinished = unfinishedOf(view, stack);
     // These services do not run even before this deploy, so an automatic rollback does not insist that they run.
@@ -165,25 +132,19 @@ export const releaseSubmit: Command = command(
       unchanged: unchangedIn(view, stack, [content, stable ?? contentBefore], ctx.now),
       ...(before && { before, broken }),
     };
-    const releaseFields = {
-      content,
-      work,
-      ...compact({ commit: shortText(body.commit), returnsTo }),
-      ...(isRepeat && { isRepeat }),
-    };
+    const origin = compact({
+      project: shortText(body.project) ?? project,
+      commit: shortText(body.commit),
+    });
+    // A release that takes its images from another stack has the code of that stack's commit.
+    const commit = shortText(body.imagesFrom ? body.imagesCommit : body.commit);
+    // A repeat is not part of the history, so the release that it repeats keeps its origin.
+    if (current && isRepeat) draft.apply(patchOf('release', current.id, { origin }));
+    const own = compact({ commit, returnsTo, isRepeat: isRepeat || undefined });
+    const releaseFields = { content, work, origin, ...own };
     return beginRelease(view, body, { command: 'release.submit', draft, releaseFields, steps });
   },
 );
-
-/** Reports whether the current release is good, and the stack matches it both before and after the deploy. */
-function repeatsRelease(
-  current: Release | undefined,
-  before: StackContent,
-  after: StackContent,
-): boolean {
-  if (current === undefined || !isGood(current)) return false;
-  return isSameContent(before, current.content) && isSameContent(after, current.content);
-}
 
 /**
  * Adds the warnings about the deployed services to the draft. Each has the prefix "Warning:", because clients print them unchanged.
@@ -237,7 +198,7 @@ const queueLimits = { ms: 15_000, most: 100 } as const;
 export const releaseWait: Command = command(
   'release.wait',
   releaseOperations['release.wait'].request,
-  (view, { now }, { id: stack, key: given }) => {
+  (view, { now }, { id: stack, key: given, isShip }) => {
     const key = shortText(given) ?? '';
     // The queue is stored on the stack's newest release.
     const newest = releasesOf(view, stack).at(-1);
@@ -249,12 +210,12 @@ export const releaseWait: Command = command(
         `${queueLimits.most} deploys of ${stack} are waiting`,
       );
     const ahead = waitersBefore(view, stack, key, now).length;
-    const newPlace = { key, until: now + queueLimits.ms };
+    const newPlace = { key, until: now + queueLimits.ms, ...(isShip && { isShip }) };
     const queue = oldPlace
       ? queueBefore.with(queueBefore.indexOf(oldPlace), newPlace)
       : [...queueBefore, newPlace];
     const wasJustRenewed = oldPlace && oldPlace.until - now > (queueLimits.ms * 2) / 3;
-    const blocking = blockingReleaseOf(view, stack, now);
+    const blocking = blockingReleaseOf(view, stack, now, isShip);
     const blockedBy = blocking && { release: blocking.number, author: authorOf(blocking) };
     return {
       changes: newest && !wasJustRenewed ? [patchOf('release', newest.id, { queue })] : [],
@@ -273,18 +234,6 @@ export const releaseAttend: Command = command(
     return { changes: isDue ? [patchOf('release', id, { attendedAt: now })] : [], result: {} };
   },
 );
-
-/** Returns the stack's release with this number, or throws `NotFound`. */
-export function requireRelease(view: View, stack: string, number: number): Release {
-  const history = numberedReleasesOf(view, stack);
-  const found = history.find((one) => one.number === number);
-  if (found) return found;
-  const numbers = history.map((one) => one.number).join(', ') || 'none';
-  throw daemonFault(
-    'NotFound',
-    `stack ${stack} has no release ${number}; its releases: ${numbers}`,
-  );
-}
 
 /**
  * Returns a rollback that changes nothing, with warnings that explain why.
@@ -318,30 +267,10 @@ export function rollbackOf(
 ) {
   const draft = new Draft(view, ctx);
   const current = currentOf(view, stack);
-  const newest = releasesOf(view, stack).at(-1);
-  const lastDeployChangedNothing = newest && isDeployWithoutEffect(view, newest, ctx.now);
-  const mayStay =
-    to === undefined && lastDeployChangedNothing && servicesOf(view, stack).length > 0;
-  if (mayStay && current && !isFaulty(view, current, ctx.now))
-    return emptyRollback(draft, current, newest);
+  const ineffective = to === undefined ? lastDeployWithoutEffect(view, stack, ctx.now) : undefined;
+  if (current && ineffective) return emptyRollback(draft, current, ineffective);
 
-  // The requested release is looked up first, because recording the drift may push it out of the history.
-  const requested = historyOf(view, stack).find(({ number }) => number === to);
-  const driftReleases = recordDrift(draft, stack);
-  const target =
-    to === undefined
-      ? current && defaultTargetOf(draft, current, driftReleases)
-      : (requested ?? requireRelease(draft.view, stack, to));
-  if (target === undefined)
-    throw daemonFault(
-      'FailedPrecondition',
-      `stack ${stack} has no earlier good release; see "natswarm release ls ${shellWord(stack)}"`,
-    );
-  if (target.isUnapplied)
-    throw daemonFault(
-      'FailedPrecondition',
-      `release ${to} was never applied; deploy it again instead`,
-    );
+  const target = rollbackTargetOf(draft, stack, to);
   // The constructor writes the target's content into the draft.
   const { steps, refusals } = new Restore(draft, stack, target.content, current?.content, fetched);
   if (refusals.length > 0)
@@ -368,12 +297,6 @@ export function rollbackOf(
   return { target, draft, steps, content: contentOf(draft.view, stack), isEmpty: false };
 }
 
-/** Reports whether the release is a deploy that was never applied, or that repeated the current release and failed for lack of nodes. */
-function isDeployWithoutEffect(view: View, release: Release, now: number): boolean {
-  if (release.restores !== undefined) return false;
-  return release.isUnapplied === true || isStrandedRepeat(view, release, now);
-}
-
 /** Begins a release that restores the release `to`, by default the last one that ran well. */
 export const releaseRollback: Command = command(
   'release.rollback',
@@ -397,6 +320,7 @@ export const releaseRollback: Command = command(
       content,
       work,
       restores: target.number,
+      origin: compact({ ...originOf(currentOf(view, body.id)), commit: originOf(target).commit }),
       ...compact({ commit: target.commit, isRepeat }),
     };
     const given = isEmpty ? { ...body, ignoreImages: true } : body;

@@ -97,6 +97,8 @@ export const eventKinds = {
     number: needs(whole, 'the release number'),
     restores: takes(whole, 'the release that a rollback restores'),
     isRepeat: takes(v.boolean(), 'an unchanged deploy, which adds no release'),
+    author: takes(text, 'the author that the client has stated, or else the sender'),
+    commit: takes(text, 'the Git commit that the client has stated'),
     error: takes(text, 'the services that have failed, and how'),
   }),
   network: kind(lifecycle, named),
@@ -124,6 +126,6 @@ export const eventTypes = Object.entries(eventKinds).flatMap(([name, { actions }
 export type EventData = Partial<
   Omit<DataOf<'service'> & DataOf<'task'>, 'state' | 'previousState'> &
     Pick<DataOf<'node'>, 'hostname' | 'availability' | 'role' | 'previousRole' | 'desiredRole'> &
-    Pick<DataOf<'release'>, 'number' | 'restores' | 'isRepeat'> &
+    Pick<DataOf<'release'>, 'number' | 'restores' | 'isRepeat' | 'author' | 'commit'> &
     Readonly<Record<'state' | 'previousState', string>>
 >;

@@ -1,15 +1,18 @@
 import * as v from 'valibot';
 import {
   type Definitions,
+  flag,
   id,
   needs,
   objectOf,
   lenientFor,
   takes,
   text,
+  texts,
   whole,
 } from './definition.ts';
 import { consumerView, holder, holderView } from './consumer.ts';
+import { teamsLevel } from '../../store/format/levels.ts';
 import { since } from './objects.ts';
 
 const strings = v.array(v.string());
@@ -17,6 +20,8 @@ const spec = v.object({
   Name: v.string(),
   Labels: v.record(v.string(), v.string()),
   Allow: strings,
+  /** Present for an SSH key. */
+  PublicKey: v.exactOptional(v.string()),
 });
 const client = v.object({
   ID: v.string(),
@@ -68,6 +73,37 @@ export const clientOperations = {
     http: { route: 'POST /natswarm/clients/create', body: 'spec', status: 201 },
     request: { spec: needs(objectOf<Record<string, unknown>>(), 'the client') },
     response: credentials,
+  },
+  'client.create-key': {
+    summary: 'create an SSH key’s client. `client.authorize` then lets it log in',
+    permission: 'socket',
+    effect: 'change',
+    feature: [teamsLevel, 'SSH keys'],
+    http: { route: 'POST /natswarm/clients/create-key', status: 201 },
+    request: {
+      name: needs(text, 'name of the client'),
+      allow: needs(texts, '`view:STACK`, and at most one `ship:STACK`'),
+      publicKey: needs(text, '`ssh-ed25519 BASE64`'),
+    },
+    /** `Reach` describes what its holder can reach through the images that it ships. */
+    response: v.object({ ID: v.string(), Reach: strings }),
+  },
+  'client.authorize': {
+    summary:
+      'have each manager add all SSH keys to root’s `authorized_keys`, and delete the removed ones there',
+    permission: 'socket',
+    effect: 'change',
+    http: { route: 'POST /natswarm/clients/authorize' },
+    request: { dryRun: takes(flag, 'only report the keys that each manager lacks') },
+    response: v.array(
+      v.object({
+        ID: v.string(),
+        Hostname: v.string(),
+        /** The keys that it lacks, each with its line for `authorized_keys`. It is absent if the manager could not find out. */
+        Missing: v.exactOptional(v.array(v.object({ Name: v.string(), Line: v.string() }))),
+        Error: v.exactOptional(v.string()),
+      }),
+    ),
   },
   'client.certify': {
     ...onSocket,

@@ -17,6 +17,8 @@ export interface Definition {
   readonly permission: 'read' | 'service' | 'logs' | 'admin' | 'any' | 'socket';
   /** Other operations whose permission also allows this one. */
   readonly partOf?: readonly string[];
+  /** The permission `view:STACK` or `ship:STACK` allows it too, for the stack in `id`, or for that of the service in `id`. */
+  readonly forStack?: 'view' | 'ship';
   /** A client that may dispatch a template may also call it for that template's jobs. */
   readonly isForDispatchers?: true;
   /** The operation is root-equivalent: it lets a client run its own programs, or promote a node. */

@@ -13,6 +13,7 @@ import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
 import { recoveryOperations } from './recovery.ts';
 import { releaseOperations } from './release.ts';
+import { shipOperations } from './ship.ts';
 import { volumeOperations } from './volume.ts';
 
 /** natswarm's operations, by the end of their subject (CONTRIBUTING.md#an-operation). */
@@ -20,6 +21,7 @@ export const operations = {
   ...objectOperations,
   ...jobOperations,
   ...releaseOperations,
+  ...shipOperations,
   ...volumeOperations,
   ...recoveryOperations,
   ...alertOperations,

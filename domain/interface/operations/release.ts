@@ -1,7 +1,17 @@
 import * as v from 'valibot';
 import { contentChanges } from '../../model/dependency.ts';
 import { outcomes } from '../../model/release.ts';
-import { type Definitions, flag, needs, objectOf, takes, text, whole } from './definition.ts';
+import { shippedChoices } from '../../releases/shipped.ts';
+import {
+  type Definitions,
+  flag,
+  needs,
+  objectOf,
+  takes,
+  text,
+  texts,
+  whole,
+} from './definition.ts';
 
 const optionalText = v.exactOptional(v.string());
 const lines = v.array(v.string());
@@ -11,7 +21,8 @@ const changing = { permission: 'admin', effect: 'destroy', isRoot: true } as con
 // `needs` declares a required request field with its description, and `takes` an optional field.
 const id = needs(text, 'name of the stack');
 
-const release = {
+/** The fields of a release in responses. */
+export const release = {
   ID: v.string(),
   Number: v.number(),
   Outcome: v.picklist(outcomes),
@@ -44,7 +55,22 @@ const release = {
 const changes = v.array(
   v.object({ Mark: v.picklist(['+', '~', '-']), Text: v.string(), Details: lines }),
 );
-const begun = {
+/** A release with its progress. */
+export const followedRelease = v.object({
+  ...release,
+  Progress: v.array(
+    v.object({
+      Name: v.string(),
+      State: v.picklist(['done', 'waiting', 'failed']),
+      Text: v.string(),
+    }),
+  ),
+  /** What the release waits for although its services run. */
+  Waiting: v.exactOptional(v.string()),
+  /** What the rollback after a failure has done, and what it could not do. */
+  Undone: v.exactOptional(v.object({ Steps: lines, Errors: lines })),
+});
+export const begun = {
   ID: v.string(),
   Number: v.number(),
   Steps: lines,
@@ -52,7 +78,7 @@ const begun = {
 };
 /** The moving tags whose registry was unavailable. Their services keep digests that may be outdated. */
 const UnresolvedTags = v.exactOptional(lines);
-const submitter = {
+export const submitter = {
   timeoutMs: takes(whole, 'it fails if its services do not run by then; default: 10 minutes'),
   detach: takes(flag, 'nobody waits for it, so another deploy waits for at most a minute'),
   author: takes(text, 'for the history'),
@@ -69,6 +95,22 @@ const stack = {
   configs: takes(specs, 'the same for configs'),
   apiVersion: takes(text, 'the version of Docker’s API that the specs are in'),
   prune: takes(flag, 'remove the stack’s other services'),
+  project: takes(
+    text,
+    'the `name` in the Compose file. Another one than that of the last deploy is refused',
+  ),
+  allowUnsafe: takes(
+    flag,
+    'accept another `project`, and the loss of the label `natswarm.protect`',
+  ),
+  shipped: takes(
+    v.picklist(shippedChoices, 'keep or replace'),
+    '`keep` or `replace` the images that were shipped since the last deploy. Without it, a return to an earlier image is refused',
+  ),
+  imagesFrom: takes(
+    v.strictObject({ stack: text, release: v.optional(whole), services: texts }, 'object'),
+    'the `services` get the exact images of their namesakes in a `release` of another `stack`; default: its last good one',
+  ),
 };
 
 /** Operations on the releases of stacks (docs/releases.md). Times are in RFC 3339 format. */
@@ -93,20 +135,7 @@ export const releaseOperations = {
     summary: 'a release, and its progress',
     http: { route: 'GET /natswarm/releases/{id}' },
     request: { id: needs(text, 'ID of the release') },
-    response: v.object({
-      ...release,
-      Progress: v.array(
-        v.object({
-          Name: v.string(),
-          State: v.picklist(['done', 'waiting', 'failed']),
-          Text: v.string(),
-        }),
-      ),
-      /** What the release waits for although its services run. */
-      Waiting: v.exactOptional(v.string()),
-      /** What the rollback after a failure has done, and what it could not do. */
-      Undone: v.exactOptional(v.object({ Steps: lines, Errors: lines })),
-    }),
+    response: followedRelease,
   },
   'release.diff': {
     ...reading,
@@ -156,9 +185,18 @@ export const releaseOperations = {
     summary:
       'take or keep a place in the queue of a stack’s deploys, for 15 s. Submit when `Ahead` is 0 and no `Release` is unfinished',
     permission: 'admin',
+    forStack: 'ship',
+    partOf: ['stack.ship', 'stack.restart'],
     effect: 'change',
     http: { route: 'POST /natswarm/stacks/{id}/wait' },
-    request: { id, key: needs(text, 'that of the later `release.submit`') },
+    request: {
+      id,
+      key: needs(text, 'that of the later `release.submit`'),
+      isShip: takes(
+        flag,
+        'the turn is for `stack.ship` or `stack.restart`, which also wait for a detached release',
+      ),
+    },
     response: v.object({
       Ahead: v.number(),
       Release: v.exactOptional(v.number()),

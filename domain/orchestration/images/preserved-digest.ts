@@ -39,6 +39,12 @@ export function withImage(spec: unknown, { Image, Platforms }: SpecImage): objec
   return { ...fieldsOf(spec), TaskTemplate };
 }
 
+/** Returns the image as the stack file names it, or undefined if the spec is not from a stack file. */
+export function imageInFile(spec: unknown): string | undefined {
+  const { named } = partsOf(spec);
+  return typeof named === 'string' ? named : undefined;
+}
+
 /** Returns whether the stack file names the same image for both specs. */
 export function isSameInFile(spec: unknown, before: unknown): boolean {
   const { named } = partsOf(spec);

@@ -62,8 +62,8 @@ const imageErrorsOf = ({ services = [] }: Submitter): readonly Standing[] =>
   );
 
 /** Returns the fields of a release that has not changed the stack, because it waits for its images or could not get them. */
-const unappliedFields = ({ commit, restores, content }: OwnFields): OwnFields => ({
-  ...compact({ commit, restores }),
+const unappliedFields = ({ commit, restores, isShip, content }: OwnFields): OwnFields => ({
+  ...compact({ commit, restores, isShip }),
   content: { ...content, files: [] },
   isUnapplied: true,
 });
@@ -180,8 +180,11 @@ function addAndPassQueue(draft: Draft, given: Submitter, own: OwnFields): Releas
     ...own,
   });
   // A waiting deploy would undo a rollback or a replacement, so it is marked as overtaken, and then refused.
+  // A key's rollback overtakes only ships, because a key must not cancel an administrator's deploy.
   const overtakes = given.replace || own.restores !== undefined;
-  const queue = waiters.map((one) => (overtakes ? { overtakenBy: release.number, ...one } : one));
+  const queue = waiters.map((one) =>
+    overtakes && (one.isShip || !own.isShip) ? { overtakenBy: release.number, ...one } : one,
+  );
   if (queue.length > 0) draft.apply(patchOf('release', release.id, { queue }));
   return release;
 }

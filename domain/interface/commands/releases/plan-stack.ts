@@ -18,6 +18,7 @@ import {
   watchRelease,
 } from '../../../releases/plan-release.ts';
 import { Restore } from './restore.ts';
+import { failedImagesOf, restoreImages } from './restore-images.ts';
 import { isProgressing, serviceStandings } from '../../../releases/standing.ts';
 import { type Change, patchOf } from '../../../store/changes.ts';
 import type { Context, View } from '../../../store/view.ts';
@@ -60,7 +61,10 @@ function stepOf(view: View, release: Release, ctx: Context): readonly Change[] {
 /** Begins the automatic rollback of a failed release to the content `before`. */
 function undo(view: View, release: Release, before: StackContent, ctx: Context): readonly Change[] {
   const draft = new Draft(view, ctx);
-  const { steps, refusals } = new Restore(draft, release.stack, before);
+  const shipped = release.work?.shipped;
+  const { steps, refusals } = shipped
+    ? restoreImages(draft, failedImagesOf(view, release, before, shipped))
+    : new Restore(draft, release.stack, before);
   const undone = { steps, errors: refusals.map(({ message }) => message) };
   return [
     ...draft.changes,

@@ -2,7 +2,7 @@ import type { Release, StackContent } from '../../../model/release.ts';
 import { compact } from '../../../common/compact.ts';
 import { patchOf, type Draft as Unstored } from '../../../store/changes.ts';
 import type { View } from '../../../store/view.ts';
-import { contentOf, driftedIn, hasDrifted } from '../../../releases/content.ts';
+import { contentOf, driftedIn, hasDrifted, isSameContent } from '../../../releases/content.ts';
 import type { Draft } from './draft.ts';
 import {
   currentOf,
@@ -10,6 +10,7 @@ import {
   historyOf,
   isGood,
   numberedReleasesOf,
+  originOf,
   ranWell,
   trimHistory,
   unfinishedOf,
@@ -34,7 +35,8 @@ export function addRelease(draft: Draft, stack: string, own: OwnFields): Release
   if (lastApplied?.removedAt)
     draft.apply(patchOf('release', lastApplied.id, { removedAt: undefined }));
   const id = draft.ctx.newId();
-  const defaults = { id, stack, number, outcome: 'running' } as const;
+  const origin = originOf(currentOf(draft.view, stack));
+  const defaults = { id, stack, number, outcome: 'running', origin } as const;
   draft.apply({ op: 'put', kind: 'release', object: compact({ ...defaults, ...own }) });
   draft.apply(...trimHistory(draft.view, stack));
   return draft.view.get('release', id) as Release;
@@ -43,8 +45,26 @@ export function addRelease(draft: Draft, stack: string, own: OwnFields): Release
 const nextNumber = (view: View, stack: string): number =>
   (numberedReleasesOf(view, stack).at(-1)?.number ?? 0) + 1;
 
+/** Records the stack's present state in its history, so that a rollback can return to it. Returns the releases that record drift. */
+export function recordPresent(draft: Draft, stack: string): readonly Release[] {
+  const content = contentOf(draft.view, stack);
+  if (historyOf(draft.view, stack).length === 0 && content.services.length > 0)
+    recordFirst(draft, stack, content);
+  return recordDrift(draft, stack);
+}
+
+/** Reports whether the current release is good, and the stack matches it both before and after the deploy. */
+export function repeatsRelease(
+  current: Release | undefined,
+  before: StackContent,
+  after: StackContent,
+): boolean {
+  if (current === undefined || !isGood(current)) return false;
+  return isSameContent(before, current.content) && isSameContent(after, current.content);
+}
+
 /** Begins the stack's history with a release that records what currently runs. */
-export function recordFirst(draft: Draft, stack: string, content: StackContent): void {
+function recordFirst(draft: Draft, stack: string, content: StackContent): void {
   const release = addRelease(draft, stack, { content, outcome: 'recorded' });
   const notRunning = brokenServices(draft.view, stack, draft.ctx.now);
   const failure = failureOf('did not run before the first release', notRunning);

@@ -1,0 +1,38 @@
+/** Rolls services back to earlier images. Unlike `Restore`, it keeps the rest of each spec, which an administrator may have changed. */
+import type { Fault } from '../../../common/errors.ts';
+import type { Release, StackContent } from '../../../model/release.ts';
+import { hasSameImage, withShippedImage } from '../../../releases/shipped.ts';
+import type { View } from '../../../store/view.ts';
+import { restoreServiceSpec } from '../service.ts';
+import { type Draft, inAnyOrder } from './draft.ts';
+import type { ShipTarget } from './ship-targets.ts';
+
+/** Writes the earlier images into the draft. As in any rollback, no job runs, and no update waits for canaries. */
+export function restoreImages(
+  draft: Draft,
+  targets: readonly ShipTarget[],
+): { readonly steps: readonly string[]; readonly refusals: readonly Fault[] } {
+  const steps: string[] = [];
+  const restore = ([service, old]: ShipTarget): void => {
+    const spec = withShippedImage(service.spec, old);
+    draft.apply(restoreServiceSpec(draft.view, draft.ctx, service, spec));
+    steps.push(`${spec.Name}: restored`);
+  };
+  const refusals = inAnyOrder(
+    targets.map((target) => ({ name: target[0].spec.Name, run: () => restore(target) })),
+  );
+  return { steps, refusals };
+}
+
+/** Returns the services that still have the images of a failed ship, each with its spec from before. Somebody's newer image stays. */
+export const failedImagesOf = (
+  view: View,
+  { content }: Release,
+  before: StackContent,
+  shipped: readonly string[],
+): readonly ShipTarget[] =>
+  content.services.flatMap(({ id, spec }): ShipTarget[] => {
+    const service = shipped.includes(spec.Name) ? view.service(id) : undefined;
+    const old = before.services.find((one) => one.id === id)?.spec;
+    return service && old && hasSameImage(service.spec, spec) ? [[service, old]] : [];
+  });
