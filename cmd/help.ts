@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 export const examples: Readonly<Record<string, readonly string[]>> = {
   Deploy: [
     'deploy -f compose.yaml shop',
+    'deploy shop --images-from staging',
     'plan -c stack.yml shop',
     'release ls shop',
     'release diff shop 41 42',
@@ -70,6 +71,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   'Automate over the bus': [
     'client create scaler ./scaler --allow read service.scale:web',
+    'client create shop-ci ./key --ssh --allow ship:shop',
+    'client authorize',
     'client renew ./deployer',
     'client check ./deployer',
     'client ls --format json',

@@ -16,6 +16,7 @@ import { OneOffJobs } from './combination/one-off-jobs.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
 import { ResizedServices } from './combination/resized-services.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
+import { ShippingKey } from './combination/shipping-key.ts';
 import { shopSteps } from './combination/shop-steps.ts';
 import { Shutdowns } from './combination/shutdowns.ts';
 import { steps } from './combination/steps.ts';
@@ -44,6 +45,7 @@ interface Extras {
   readonly crashLoops: CrashLoops | undefined;
   readonly resized: ResizedServices | undefined;
   readonly imageDatabase: ImageDatabase | undefined;
+  readonly key: ShippingKey | undefined;
 }
 
 async function disturb(
@@ -61,6 +63,7 @@ async function disturb(
     crashLoops,
     resized,
     imageDatabase,
+    key,
   }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
@@ -78,6 +81,7 @@ async function disturb(
     jobs?.step();
     await built?.step();
     closedPort?.step();
+    key?.step(history);
     await attempt(() => database?.step(history));
     await attempt(() => fullNodes?.step(history));
     await attempt(() => backupTests?.step());
@@ -170,6 +174,8 @@ const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
 
 const hasCrashLoops = (seed: number): boolean => seed % 8 === 2 && !regressions.includes(seed);
 
+const hasShippingKey = (seed: number): boolean => seed % 4 === 2 && !regressions.includes(seed);
+
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
 const hasResizedServices = (seed: number): boolean =>
@@ -221,7 +227,9 @@ test.each(
   const crashLoops = hasCrashLoops(seed) ? new CrashLoops(scenario, seed) : undefined;
   const resized = hasResizedServices(seed) ? new ResizedServices(scenario, seed) : undefined;
   const imageDatabase = hasImageDatabase(seed) ? new ImageDatabase(scenario, seed) : undefined;
+  const key = hasShippingKey(seed) ? new ShippingKey(scenario, seed) : undefined;
   world.onApplied = (applied) => {
+    key?.observe(applied);
     checkEvidence({ applied, store: world.store });
     backupTests?.observe(applied);
     fullNodes?.observe(applied);
@@ -238,7 +246,7 @@ test.each(
   const history: string[] = [];
   try {
     const extras = { jobs, wiretap, built, closedPort, database, fullNodes, imageDatabase };
-    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized });
+    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized, key });
     await recover(scenario);
     await imageDatabase?.conclude();
     crashLoops?.conclude();
@@ -246,6 +254,7 @@ test.each(
     jobs?.conclude();
     await built?.conclude();
     await database?.conclude();
+    await key?.conclude();
   } catch (error) {
     const { updateStatus, updateProgress, spec } = world.service('web');
     const state = JSON.stringify({

@@ -22,6 +22,8 @@ export function advanceFetches(world: World, registry = usualRegistry): void {
     };
     const plan = planFetch(world.store, release, reportOf, world.now - meta.createdAt, world.now);
     world.apply(plan.changes);
-    if (plan.isComplete && request) world.send(request.command, resumedBody(id, request));
+    if (!plan.isComplete || !request) continue;
+    const body: { readonly by?: string } = resumedBody(id, request);
+    world.send(request.command, body, { sender: body.by });
   }
 }
