@@ -31,8 +31,7 @@ export function keyRoutes(deps: Deps): Routes {
       });
       try {
         const key = await keyWith(id);
-        if (query.flag('wait'))
-          await pause(systemClock, watchMs, AbortSignal.any([removed.signal, deps.closing]));
+        if (query.flag('wait')) await pause(systemClock, watchMs, removed.signal);
         return ok((removed.signal.aborted ? await keyWith(id) : key).spec);
       } finally {
         unwatch();

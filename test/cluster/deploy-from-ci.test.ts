@@ -1,25 +1,20 @@
-// The steps of the guide "Deploy from CI", run by an ordinary user without a terminal. Each test continues from the previous one.
+// The second workflow of the guide "Deploy from CI", run by an ordinary user without a terminal. Each test continues from the previous one.
 
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, test as always, expect } from '@jest/globals';
-import { BASH, run, until } from '../support/engine.ts';
+import { run, until } from '../support/engine.ts';
 import { must } from '../support/hosts/processes.ts';
 import { npmInstall, packBuild } from '../support/install-sdk.ts';
-import { commandBlocks, programs } from '../support/page-examples.ts';
+import { commandBlocks } from '../support/page-examples.ts';
 import { mustRunLong } from '../support/recovery-site.ts';
 import { startRegistry } from '../support/registry.ts';
 import { type SshHosts, startSshHosts } from '../support/ssh-hosts.ts';
 import { canRunSystemd } from '../support/systemd-machine.ts';
-
-type Values = Record<string, string>;
+import { ending, runWorkflow, type Values, workflowNamed } from '../support/workflow-runner.ts';
 
 const test = canRunSystemd ? always : always.skip;
 const page = 'docs/guides/deploy-from-ci.md';
-const steps = programs(page, 'yaml')
-  .join('')
-  .split(/^ {6}- /m)
-  .slice(1);
 const registry = '127.0.0.1:5000';
 /** The values of the workflow's expressions. */
 const settings: Values = {
@@ -42,60 +37,10 @@ function commit(fields: object): Promise<void> {
   return hosts.laptop.write('compose.yaml', JSON.stringify({ services: { web } }));
 }
 
-/** What a runner does before each step. */
-const prelude = `exec &> >(tee ~/step.log)
-set -ae
-GITHUB_ENV=$RUNNER_TEMP/env GITHUB_PATH=$RUNNER_TEMP/path
-touch "$GITHUB_ENV" "$GITHUB_PATH"
-. "$GITHUB_ENV"
-for dir in $(cat "$GITHUB_PATH"); do PATH=$dir:$PATH; done`;
-
-/** Stands in for an action: the project is checked out already, and the runner must have the requested Node.js. */
-async function runAction(step: string): Promise<void> {
-  const action = /uses: (\S+)@/.exec(step)?.[1];
-  if (action === 'actions/checkout') return;
-  expect(action).toBe('actions/setup-node');
-  const major = await onLaptop(`node -p 'parseInt(process.versions.node)'`);
-  expect(/node-version: (\d+)/.exec(step)?.[1]).toBe(major);
-}
-
-/** Runs the job up to its first failure, and returns the name and output of its last step. */
 async function runJob(given: Values = {}): Promise<object> {
-  const valueOf = (expression: string): string => {
-    if (expression.startsWith('!')) return valueOf(expression.slice(1)) ? '' : 'true';
-    const value = given[expression] ?? settings[expression];
-    if (value === undefined) throw new Error(`unknown expression ${expression}`);
-    return value;
-  };
-  const temp = await onLaptop('rm -rf ~/.ssh; mktemp -d -p ~');
-  const selected = steps.filter((step) => {
-    const condition = / if: (.*)/.exec(step)?.[1];
-    return condition === undefined || valueOf(condition.replaceAll(/[${} ]/g, ''));
-  });
-  let last = {};
-  for (const step of selected) {
-    const [head = '', script] = step.split('run: |\n');
-    if (script === undefined) {
-      await runAction(step);
-      continue;
-    }
-    const env: Values = { CI: 'true', RUNNER_TEMP: temp };
-    for (const [, name = '', expression = ''] of head.matchAll(/ ([A-Z_]+): \$\{\{ (\S+) \}\}/g))
-      env[name] = valueOf(expression);
-    const argv = [...BASH, `${prelude}\n${script}`];
-    const { code, stdout } = await hosts.laptop.exec(argv, { env, timeoutMs: 240_000 });
-    expect(stdout).not.toMatch(/pull-token|PRIVATE KEY/);
-    last = { step: /^name: (.*)/.exec(head)?.[1], code, stdout };
-    if (code !== 0) break;
-  }
-  return last;
+  await onLaptop('rm -rf ~/.ssh');
+  return runWorkflow(hosts.laptop, workflowNamed(page, 'Deploy'), { ...settings, ...given });
 }
-
-const ending = (step: string, code: number, text: string): object => ({
-  step,
-  code,
-  stdout: expect.stringContaining(text),
-});
 
 /** The runner has no internet access, so npm finds the package's dependencies in its cache. */
 async function providePackage(): Promise<void> {

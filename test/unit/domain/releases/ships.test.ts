@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from '@jest/globals';
 import { withoutOtherStacks } from '../../../../domain/releases/other-stacks.ts';
 import { currentOf, originOf } from '../../../../domain/releases/history.ts';
 import { range } from '../../../support/tier.ts';
-import { asJob, asKey, markedService, pinned, ShippingShop } from './shipping.ts';
+import { asJob, asKey, marked, markedService, pinned, ShippingShop } from './shipping.ts';
 import { file, service, withFiles } from './world.ts';
 
 let shop: ShippingShop;
@@ -301,7 +301,7 @@ describe('a deploy after a ship', () => {
     ['a kept release', pinned('app:2')],
     ['the last full deploy, by its tag', 'app:1'],
   ])('is refused with the image of %s', (_, Image) => {
-    const stale = service('web', Image, {}, { Labels: web().spec.Labels });
+    const stale = service('web', Image, {}, { Labels: marked });
     expect(() => shop.submit([stale])).toThrow(
       /shop_web: .*shipped image app:3 .*--keep-shipped, or with --replace-shipped/,
     );
