@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import type { EngineClient } from '../engine/engine-client.ts';
 import { compareText } from '../domain/common/ids.ts';
 import type { Report } from '../lib/report.ts';
@@ -63,6 +64,14 @@ export type Routes = Readonly<
   Record<`${'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE'} /${string}`, Handler>
 >;
 
+/** Reports execs and port forwards to the audit log, without delaying them. */
+export interface AccessReporter {
+  /** Reports a request for an engine if it creates an exec, once the engine has accepted it. */
+  noteExec(req: IncomingMessage, res: ServerResponse, path: string): void;
+  /** Begins to identify the client of a port forward. Call the result once the client is connected to the task. */
+  beginForward(client: Socket): (taskId: string) => void;
+}
+
 /** The dependencies that all route handlers share. */
 export interface Deps {
   readonly swarm: LocalSwarm;
@@ -73,6 +82,7 @@ export interface Deps {
   readonly recorder: Recorder;
   readonly readers: Readers;
   readonly cutStreams: CutStreams;
+  readonly accessLog: AccessReporter;
   readonly turns: Turns;
   /** A queue like `turns`, only for opening task logs, so that other requests do not wait behind a thousand log reads. */
   readonly logTurns: Turns;

@@ -3,6 +3,7 @@ import type { Server as NetServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { EngineClient } from '../engine/engine-client.ts';
 import { limits } from '../domain/common/limits.ts';
+import { AccessLog } from './access-log.ts';
 import type { Deps, Routes } from './call.ts';
 import { Recorder } from './events/recorder.ts';
 import { CutStreams } from './proxy/cut-streams.ts';
@@ -78,19 +79,22 @@ const engineAt = (path: string): EngineClient =>
 export function createApi(options: ApiOptions): Api {
   const { swarm, runDir, signClient, wallNow, log, metrics, open = [] } = options;
   const closing = new AbortController();
+  const engine = engineAt(options.engineSocket);
+  const userOf = options.userOf ?? (() => Promise.resolve(undefined));
   const deps: Deps = {
     swarm,
-    engine: engineAt(options.engineSocket),
+    engine,
     runDir,
     identity: new EngineIdentity(),
     recorder: new Recorder(wallNow),
     readers: new Readers(log),
     cutStreams: new CutStreams(join(runDir, 'execs'), log),
+    accessLog: new AccessLog({ swarm, engine, userOf, log, now: () => performance.now() }),
     turns: new Turns(),
     logTurns: new Turns(logPauseFactor),
     readTlsInfo: options.tlsInfo,
     signClient,
-    userOf: options.userOf ?? (() => Promise.resolve(undefined)),
+    userOf,
     trackImage: options.trackImage ?? (() => Promise.resolve(() => Promise.resolve())),
     wallNow,
     log,

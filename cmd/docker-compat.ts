@@ -32,13 +32,25 @@ export function commandFirst(args: readonly string[]): readonly string[] {
     else if (/^(?:-H|--host=|--context=)/.test(word)) start += 1;
     else break;
   }
-  const end = args.includes('--', start) ? args.indexOf('--', start) : args.length;
-  return [...args.slice(start, end), ...args.slice(0, start), ...args.slice(end)];
+  const rest = args[start] === 'run' ? withRunSeparator(args.slice(start)) : args.slice(start);
+  const end = rest.includes('--') ? rest.indexOf('--') : rest.length;
+  return [...rest.slice(0, end), ...args.slice(0, start), ...rest.slice(end)];
+}
+
+/** Inserts `--` after the service of `natswarm run`, because all later options belong to the container's command. */
+function withRunSeparator(args: readonly string[]): readonly string[] {
+  let service = 1;
+  for (let word = args[service]; word?.startsWith('-'); word = args[service]) {
+    if (word === '--') return args;
+    service += /^(?:-[it]*H|--host|--context|--entrypoint)$/.test(word) ? 2 : 1;
+  }
+  const needsSeparator = service + 1 < args.length && args[service + 1] !== '--';
+  return needsSeparator ? args.toSpliced(service + 1, 0, '--') : args;
 }
 
 const dockerCommands = [
   /^(?:service|stack|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
-  /^(?:ps|exec|run|inspect|info|images|build|pull|push|login|stats|cp) /,
+  /^(?:ps|exec|inspect|info|images|build|pull|push|login|stats|cp) /,
   /^node (?:demote|inspect|list|ls|promote|ps|remove|rm|update) /,
   /^swarm (?:init|join|join-token|leave|update|ca|unlock|unlock-key) /,
   /^(?:secret|config) (?:create|inspect|ls|rm) /,

@@ -33,6 +33,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'alert rm ops',
     'audit --since 2d --service web',
     'port-forward web.1 8080:80',
+    'run -it shop_web sh',
     'tree --cluster',
   ],
   'Manage data': [

@@ -27,6 +27,7 @@ import { addProxyCommands } from './proxy/command.ts';
 import { addAlertCommands } from './alert/command.ts';
 import { addRecoveryCommands } from './recovery/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
+import { addRunCommand } from './run/command.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
 import { defaultHost } from '../client/host.ts';
@@ -68,6 +69,7 @@ export function addCommands(): void {
   addReleaseCommands(program);
   addDeployCommand(program);
   addPortForwardCommand(program);
+  addRunCommand(program);
   addMigrateCommand(program);
   addInstallCommand(program);
   addHoldSocketCommand(program);

@@ -18,6 +18,7 @@ import { expandContainer } from '../domain/spec/expand.ts';
 import { type TemplateNode, templateDataOf } from '../domain/spec/template/data.ts';
 import { isTemplate } from '../domain/spec/template/template.ts';
 import { tmpfsIn } from '../domain/spec/labels/tmpfs.ts';
+import { isCopy } from '../domain/model/service-copy.ts';
 
 /*
  * Translates a task to the body of the engine's `POST /containers/create` (swarm-compat §3.5). The functions are pure. Undefined fields
@@ -63,6 +64,8 @@ export function containerBody(task: Task, node?: TemplateNode, allowed: readonly
     WorkingDir: spec.Dir,
     Tty: spec.TTY,
     OpenStdin: spec.OpenStdin,
+    // The command of a `natswarm run` must see the end of its client's input.
+    StdinOnce: isCopy(task) ? spec.OpenStdin : undefined,
     StopSignal: spec.StopSignal,
     StopTimeout: spec.StopGracePeriod === undefined ? undefined : stopGraceSeconds(spec),
     Healthcheck: spec.Healthcheck,

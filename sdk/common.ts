@@ -6,7 +6,14 @@ export type { ConsumeOptions, Delivery, EventHandler } from './consumer.ts';
 export type { ConnectOptions } from './link.ts';
 export { SwarmError } from './errors.ts';
 export type { EventOptions } from './events.ts';
-export type { CancelOptions, DispatchOptions, JobOptions, JobOutcome, JobResult } from './job.ts';
+export type {
+  CancelOptions,
+  CommandOptions,
+  DispatchOptions,
+  JobOptions,
+  JobOutcome,
+  JobResult,
+} from './job.ts';
 export { type DispatchInput, dispatchInput, type JobInput, jobActor } from './job-actor.ts';
 export { type ServiceEvent, serviceActor } from './service-actor.ts';
 export type { LogLine, LogOptions } from './service-logs.ts';

@@ -50,6 +50,8 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
       return domainEvent(change, isCommanded);
     case 'release':
       return releaseEvent(change);
+    case 'access':
+      return accessEvent(change);
     case 'proxy':
     case 'registry':
       return isCommanded ? namedEvent(change.kind, change.id, lifecycle(change)) : undefined;
@@ -299,6 +301,23 @@ function releaseEvent({ id, before, after }: AppliedTo<'release'>): BusEvent | u
       .slice(0, limits.clientEventTextMax);
   const data = compact({ id, name: stack, number, restores, isRepeat, error });
   return { kind: 'release', action: outcome, stack, name: stack, data };
+}
+
+/** Returns the event for a run, an exec or a port forward. */
+function accessEvent({ after }: AppliedTo<'access'>): BusEvent | undefined {
+  if (after === undefined) return undefined;
+  const { action, container, service, nodeId } = after;
+  const { id = '', name = container } = service ?? {};
+  const data: DataOf<'access'> = { id, name, container, ...(nodeId && { node: nodeId }) };
+  // A container's name is not a valid token of a subject, and could match the permission for a service of that name.
+  return { kind: 'access', action, name: id || '+', data };
+}
+
+/** Adds the hostname of the node to the event of a task or an access. */
+export function withHostname(event: BusEvent, view: Pick<View, 'node'> | undefined): BusEvent {
+  if (event.kind !== 'task' && event.kind !== 'access') return event;
+  const hostname = view?.node(String(event.data['node']))?.description?.hostname;
+  return hostname ? { ...event, data: { ...event.data, hostname } } : event;
 }
 
 /** Returns the event for an update of the cluster object. It contains no keys or tokens. */

@@ -4,7 +4,7 @@ import type { PlacedChange, RecordPlace } from '../../domain/common/record-place
 import { isAfter, isKnownFrom, recordPlaceOf } from '../../domain/common/record-place.ts';
 import type { Applied } from '../../domain/store/changes.ts';
 import type { View } from '../../domain/store/view.ts';
-import { type BusEvent, changeEvent, lostTaskEvents } from './change-event.ts';
+import { type BusEvent, changeEvent, lostTaskEvents, withHostname } from './change-event.ts';
 import { changedFields } from './changed-fields.ts';
 
 /** An event with its position in the state log: the log's `generation`, the record's `index`, and its `part` within that record. */
@@ -84,14 +84,14 @@ export class EventFeed {
 
   /**
    * Converts the changes of one record, committed at `at`, to events, buffers them and returns them.
-   * @param view the state after the record, for the tasks of lost nodes
+   * @param view the state after the record, for hostnames and the tasks of lost nodes
    */
   take(
     changes: readonly Applied[],
     index: number,
     at: number,
     causes: readonly Cause[] = [],
-    view?: Pick<View, 'tasksOfNode'>,
+    view?: Pick<View, 'tasksOfNode' | 'node'>,
   ): readonly PlacedEvent[] {
     const generation = this.#generation;
     const causeOf = causeFinder(causes);
@@ -100,12 +100,18 @@ export class EventFeed {
       const event = changeEvent(change, cause !== undefined);
       if (event === undefined) return [];
       const data = cause ? { ...event.data, ...causeData(change, cause) } : event.data;
-      return [{ ...event, data, generation, index, part, at }];
+      return [{ ...withHostname({ ...event, data }, view), generation, index, part, at }];
     });
     // Events of lost tasks are numbered after the record's changes.
     const lostEvents = view ? lostTaskEvents(changes, view) : [];
     for (const [i, event] of lostEvents.entries())
-      events.push({ ...event, generation, index, part: changes.length + i, at });
+      events.push({
+        ...withHostname(event, view),
+        generation,
+        index,
+        part: changes.length + i,
+        at,
+      });
     this.#upTo = index;
     for (const event of events) this.#events.push(event);
     this.#trim();

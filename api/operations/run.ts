@@ -5,6 +5,7 @@ import { isRecord } from '../../domain/common/same-data.ts';
 import type { Caller, Deps, ListRequest, ObjectActions } from '../call.ts';
 import { alertHandlers } from './alert.ts';
 import { clientHandlers } from './client.ts';
+import { containerHandlers } from './container.ts';
 import { dispatchHandlers } from './dispatch.ts';
 import { encryptionHandlers } from './encryption.ts';
 import { forward, type Handlers } from './handler.ts';
@@ -28,6 +29,7 @@ export const handlers: Handlers = {
   ...serviceStatusHandlers,
   ...jobHandlers,
   ...dispatchHandlers,
+  ...containerHandlers,
   'service.rebalance': rebalance,
   ...releaseHandlers,
   ...volumeHandlers,

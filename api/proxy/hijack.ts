@@ -63,7 +63,7 @@ export class FrontRequest extends IncomingMessage {
 
 /** Takes over a request's connection. `head` has the bytes after the request's head. Rejects only with errors not sent to the client. */
 export async function takeOver(
-  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir' | 'cutStreams'>,
+  deps: Pick<Deps, 'engine' | 'swarm' | 'runDir' | 'cutStreams' | 'accessLog'>,
   req: IncomingMessage,
   client: Socket,
   head: Buffer,

@@ -11,6 +11,7 @@ const rewrittenKinds: ReadonlySet<string> = new Set(['service', 'secret', 'confi
 export function changeWords(kind: string, action: string, data: EventData): string {
   if (action === 'removed') return action;
   if (kind === 'release') return releaseWords(action, data);
+  if (kind === 'access') return accessWords(data);
   if (kind === 'task')
     return `task ${action === 'complete' ? 'succeeded' : action}${exitWords(data)}`;
   if (action === 'created') return createdWords(kind, data);
@@ -19,6 +20,9 @@ export function changeWords(kind: string, action: string, data: EventData): stri
   const isOfRelease = rewrittenKinds.has(kind) && data.command?.startsWith('release.') === true;
   return parts.join(', ') || (isOfRelease ? 'unchanged' : action);
 }
+
+const accessWords = ({ container = '', node, hostname = node }: EventData): string =>
+  hostname === undefined ? container : `${container} on node ${hostname}`;
 
 function createdWords(kind: string, { role, image = '', mode }: EventData): string {
   if (kind === 'node') return role === undefined ? 'created' : `joined as a ${role}`;

@@ -17,7 +17,7 @@ export function printedEvent(
   const [, kind = '', action = ''] = type.split('.');
   const data: EventData = given;
   if (kind === 'task') {
-    const host = hostnames.get(data.node ?? '') || data.node;
+    const host = data.hostname || hostnames.get(data.node ?? '') || data.node;
     return `${time}  task ${taskText(data, host, action)}`;
   }
   const { id = '', name, hostname, by = '' } = data;
@@ -25,7 +25,10 @@ export function printedEvent(
   const [senderKind, senderId = ''] = by.split(' ');
   const senderText = by === '' ? '' : ` by ${senderKind} ${hostnames.get(senderId) || senderId}`;
   const needsDetail =
-    action === 'updated' || kind === 'release' || type === 'natswarm.node.created';
+    action === 'updated' ||
+    kind === 'release' ||
+    kind === 'access' ||
+    type === 'natswarm.node.created';
   const words = needsDetail ? changeWords(kind, action, data) : action;
   const detail = words === action ? '' : `: ${words}`;
   return `${time}  ${kind} ${name || hostname || hostnames.get(id) || id} ${action}${senderText}${detail}`;

@@ -17,11 +17,17 @@ export interface AuditEntry {
   readonly name: string;
   readonly objectId: string;
   readonly change: string;
+  /** For an exec or a port forward: the ID of the container's node. */
+  readonly node?: string;
 }
 
-/** Reports whether an event belongs in the audit log. Task events do only for scheduled jobs, where they show how a run ended. */
-export const isAudited = ({ data }: ClientEvent): boolean => {
-  const { service, isScheduled }: EventData = data;
+/**
+ * Reports whether an event belongs in the audit log. Task events do only for scheduled jobs, where they show how a run ended.
+ * A `natswarm run` has an entry of its own, so the creation and the removal of its job are left out.
+ */
+export const isAudited = ({ type, data }: ClientEvent): boolean => {
+  const { service, isScheduled, command }: EventData = data;
+  if (type.startsWith('natswarm.service.') && command?.startsWith('container.')) return false;
   return service === undefined || isScheduled === true;
 };
 
@@ -31,7 +37,7 @@ export function auditEntry({ id, type, time, data: given }: ClientEvent): AuditE
   // a task is listed under its service
   const { service } = data;
   const object = service ?? data;
-  return {
+  const entry = {
     id,
     time,
     by: data.by ?? 'natswarm',
@@ -42,6 +48,9 @@ export function auditEntry({ id, type, time, data: given }: ClientEvent): AuditE
     objectId: object.id ?? '',
     change: changeWords(kind, action, data),
   };
+  if (kind !== 'access') return entry;
+  const objectKind = data.id ? 'service' : 'container';
+  return { ...entry, command: action, kind: objectKind, ...(data.node && { node: data.node }) };
 }
 
 export interface AuditFilter {
@@ -59,11 +68,13 @@ export function passesFilter(
   const isObject = (kind: string, word: string): boolean =>
     entry.kind === kind &&
     [entry.name, entry.objectId, hostnames.get(entry.objectId)].includes(word);
+  const isAccessOn = (word: string): boolean =>
+    entry.node !== undefined && [entry.node, hostnames.get(entry.node)].includes(word);
   const hasNoObjectFilter = service === undefined && node === undefined;
   const isChosen =
     hasNoObjectFilter ||
     (service !== undefined && isObject('service', service)) ||
-    (node !== undefined && isObject('node', node));
+    (node !== undefined && (isObject('node', node) || isAccessOn(node)));
   return isChosen && (by === undefined || namesOf(entry, hostnames).includes(by));
 }
 

@@ -47,6 +47,8 @@ const growing: ReadonlySet<string> = new Set([
   'node.join',
   'cluster.update',
   'actor.keep',
+  'access.note',
+  'container.run',
   'home.backup',
   'proxy.enable',
   'release.submit',

@@ -134,6 +134,18 @@ export const limits = {
   jobParametersMax: 64,
   jobValuesBytesMax: 16 * KiB,
   jobKeyLengthMax: 256,
+  /** Commands of `natswarm run` that are in progress at the same time, and the characters of each. */
+  runsMax: 100,
+  runCommandLengthMax: 128 * KiB,
+  /** How often the client of a run renews its lease, and how long a renewal lasts, ms. */
+  runAttendMs: 3_000,
+  runDeadlineMs: 10_000,
+  /** A run is removed when its client has missed this many deadlines in a row. */
+  runDeadlinesMissedMax: 3,
+  /** The execs, and the connections of port forwards, that one manager reports to the audit log. */
+  accessReports: { burst: 200, perS: 2 },
+  /** How often the port forwards of one user to one task are reported, ms. */
+  forwardReportMs: 60_000,
   /** Plugins: how long one may take to be found, ms; a response, bytes; and its error, characters. */
   pluginFindMs: 5_000,
   pluginResponseBytesMax: MiB,

@@ -80,6 +80,14 @@ export interface NetworkAttachmentConfig {
   readonly Address?: string;
 }
 
+/** The replica that a `natswarm run` copies. The fields have the names of a task's fields. */
+export interface Original {
+  readonly serviceId: string;
+  readonly serviceName: string;
+  readonly serviceLabels: Labels;
+  readonly slot: number;
+}
+
 export interface TaskSpec {
   readonly ContainerSpec: ContainerSpec;
   /** Present only if `Runtime` is `plugin`. */
@@ -91,6 +99,8 @@ export interface TaskSpec {
   readonly LogDriver?: { readonly Name: string; readonly Options?: Labels };
   readonly ForceUpdate: number;
   readonly Runtime?: string;
+  /** Present in the job of a `natswarm run`. Only the leader sets it, and Docker's API does not show it. */
+  readonly CopyOf?: Original;
 }
 
 export interface UpdateConfig extends TypeOf<typeof updateConfigType> {

@@ -34,7 +34,7 @@ export function requireUnprotectedStack(view: View, stack: string | undefined): 
 /** Throws if protection forbids the direct removal of this object (rule 1). An unknown object passes. */
 export function requireRemovable(view: View, kind: Removable, id: string): void {
   const service = kind === 'service' ? view.service(id) : undefined;
-  if (service !== undefined && isFinishedOneOff(service)) return;
+  if (service !== undefined && (isFinishedOneOff(service) || service.attendance)) return;
   // A rotation leaves older versions of a secret or config behind, and its client removes them.
   if ((kind === 'secret' || kind === 'config') && view.get(kind, id)?.replacedBy) return;
   const labels: Labels | undefined = view.get(kind, id)?.spec.Labels;

@@ -71,6 +71,7 @@ const taskRules: Rules<TaskSpec> = {
   LogDriver: 'safe',
   ForceUpdate: 'safe',
   Runtime: 'safe',
+  CopyOf: 'safe',
 };
 
 /** The capabilities that Docker grants by default. `NET_RAW` is left out, because it lets a task forge the HTTPS proxy's address. */

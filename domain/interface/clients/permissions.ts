@@ -57,7 +57,7 @@ const fixedPermissions: ReadonlySet<string> = new Set([
   actors,
   logs,
   ...operationPermissions,
-  ...'service task node network secret config client cluster volume proxy domain registry release'
+  ...'service task node network secret config client cluster volume proxy domain registry release access'
     .split(' ')
     .map((kind) => `events:${kind}`),
 ]);

@@ -50,10 +50,15 @@ export function checkJob(view: View, spec: ServiceSpec, isOneOff: boolean): void
 }
 
 /**
- * Refuses an update that would run a dispatched job again.
+ * Refuses any update of the job of a `natswarm run`, which never runs twice, and an update that would run a dispatched job again.
  * That run would bypass the queue, and the job's caller could read whatever the new spec prints.
  */
 export function checkDispatchedUpdate(job: Service, spec: ServiceSpec): void {
+  if (job.attendance !== undefined)
+    throw new Fault(
+      'FailedPrecondition',
+      `job ${job.spec.Name} belongs to "natswarm run", and cannot be updated`,
+    );
   if (job.dispatch === undefined) return;
   if (!keepsRun(job, spec))
     throw new Fault(

@@ -1,9 +1,11 @@
+import * as access from './access.ts';
 import * as actor from './actor.ts';
 import * as alert from './alert.ts';
 import * as client from './client.ts';
 import * as cluster from './cluster.ts';
 import { removableKinds, requireRemovable } from '../../releases/protection.ts';
 import { type Command, command, field } from './command.ts';
+import * as container from './container.ts';
 import { createCommandFor, removeCommandFor, updateCommandFor } from './dependency.ts';
 import * as encryption from './encryption.ts';
 import * as homeBackup from './home-backup.ts';
@@ -26,10 +28,12 @@ import * as volume from './volume.ts';
 
 /** The modules whose exported commands are served. */
 const modules: readonly object[] = [
+  access,
   actor,
   alert,
   client,
   cluster,
+  container,
   encryption,
   home,
   homeBackup,

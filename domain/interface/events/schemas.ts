@@ -7,6 +7,7 @@ import type { FieldSchemas } from '../../common/read-fields.ts';
 import type { TypeOf } from '../../model/decode.ts';
 import type { serviceType } from '../../spec/service.ts';
 import { taskStates } from '../../common/task-state.ts';
+import { accessActions } from '../../model/access.ts';
 
 /** The same structure without the names of the decoder's types, which the SDK would otherwise have to export. */
 type Plain<T> = T extends object ? { [Key in keyof T]: Plain<T[Key]> } : T;
@@ -20,6 +21,7 @@ const lifecycle = ['created', 'updated', 'removed'] as const;
 const id = needs(text, 'ID of the object');
 const named = { id, name: needs(text, 'name of the object') } as const;
 const stack = takes(text, 'name of the stack, or empty');
+const hostname = takes(text, 'hostname of that node, unless it was removed');
 const error = takes(text, 'the error message');
 
 /** Fields of every kind, for changes that a command caused. */
@@ -69,6 +71,7 @@ export const eventKinds = {
     ),
     previousState: takes(taskState, 'the state before this event'),
     node: takes(text, 'ID of its node'),
+    hostname,
     isScheduled: takes(v.boolean(), 'it belongs to a run of a scheduled job'),
     exitCode: takes(v.pipe(v.number(), v.integer()), 'exit code of its container'),
     error,
@@ -103,6 +106,13 @@ export const eventKinds = {
   secret: kind(lifecycle, named),
   config: kind(lifecycle, named),
   client: kind(lifecycle, named),
+  access: kind(accessActions, {
+    id: needs(text, 'ID of the service, or empty if the container has none'),
+    name: needs(text, 'name of that service, or else of the container'),
+    container: needs(text, 'name of the task, of the job of a run, or of the container'),
+    node: takes(text, 'ID of the container’s node; absent for a run'),
+    hostname,
+  }),
   cluster: kind(['updated'], {
     id,
     isRotatingRoot: needs(v.boolean(), 'a root CA rotation is in progress'),
@@ -124,6 +134,7 @@ export const eventTypes = Object.entries(eventKinds).flatMap(([name, { actions }
 export type EventData = Partial<
   Omit<DataOf<'service'> & DataOf<'task'>, 'state' | 'previousState'> &
     Pick<DataOf<'node'>, 'hostname' | 'availability' | 'role' | 'previousRole' | 'desiredRole'> &
+    Pick<DataOf<'access'>, 'container'> &
     Pick<DataOf<'release'>, 'number' | 'restores' | 'isRepeat'> &
     Readonly<Record<'state' | 'previousState', string>>
 >;

@@ -13,6 +13,14 @@ import {
 
 export const jobWaitMsMax = 5_000;
 
+/** How a job has ended. */
+export const jobResult = v.object({
+  Outcome: v.picklist(jobOutcomes),
+  Cause: v.string(),
+  ExitCode: v.exactOptional(v.number()),
+  Cancelled: v.exactOptional(v.boolean()),
+});
+
 /** Operations on one-off jobs, and on jobs that are dispatched from a template (docs/job-templates.md). */
 export const jobOperations = {
   'service.run': {
@@ -53,7 +61,7 @@ export const jobOperations = {
   'service.wait': {
     summary: 'a job’s `Result`, once it has ended',
     permission: 'service',
-    partOf: ['service.run'],
+    partOf: ['service.run', 'container.run'],
     isForDispatchers: true,
     effect: 'read',
     request: {
@@ -64,14 +72,7 @@ export const jobOperations = {
       ID: v.string(),
       /** The number of the job's run. It is 1 until an update or a schedule starts another run. */
       Run: v.number(),
-      Result: v.exactOptional(
-        v.object({
-          Outcome: v.picklist(jobOutcomes),
-          Cause: v.string(),
-          ExitCode: v.exactOptional(v.number()),
-          Cancelled: v.exactOptional(v.boolean()),
-        }),
-      ),
+      Result: v.exactOptional(jobResult),
       /** All tasks have stopped, and none is pruned or on a lost node. */
       HasFinalLogs: v.boolean(),
     }),

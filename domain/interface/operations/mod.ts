@@ -4,6 +4,7 @@ import type { FieldsOf } from '../../common/read-fields.ts';
 import { alertOperations } from './alert.ts';
 import { clientOperations } from './client.ts';
 import { consumerOperations } from './consumer.ts';
+import { containerOperations } from './container.ts';
 import type { Definition } from './definition.ts';
 import { encryptionOperations } from './encryption.ts';
 import { imageOperations } from './image.ts';
@@ -19,6 +20,7 @@ import { volumeOperations } from './volume.ts';
 export const operations = {
   ...objectOperations,
   ...jobOperations,
+  ...containerOperations,
   ...releaseOperations,
   ...volumeOperations,
   ...recoveryOperations,

@@ -162,6 +162,7 @@ export const objectOperations = {
   },
   'service.logs': {
     ...lenientFor('logs'),
+    partOf: ['container.run'],
     isForDispatchers: true,
     summary:
       'output of its newest 32 tasks: `lines` with `time`, `stream`, `text`, `task` and `node`; `places` and `marks` say where to continue',

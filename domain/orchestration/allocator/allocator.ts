@@ -146,6 +146,7 @@ export class Allocator {
       case 'secret':
       case 'domain':
       case 'proxy':
+      case 'access':
       case 'alerting':
       case 'evidence':
       case 'hostPaths':

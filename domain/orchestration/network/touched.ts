@@ -67,6 +67,7 @@ function touchForChange(change: Applied, view: View, touch: Touch): void {
     case 'secret':
     case 'domain':
     case 'proxy':
+    case 'access':
     case 'alerting':
     case 'evidence':
     case 'hostPaths':

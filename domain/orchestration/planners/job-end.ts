@@ -32,7 +32,7 @@ export function concludeJob(builder: ServicePlanBuilder): void {
   const { service, now } = builder;
   if (jobEndOf(service) === undefined) {
     if (!hasOutcome(service)) return;
-    const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder);
+    const verdict = verdictOfTasks(builder) ?? verdictOfDeadline(builder) ?? verdictOfWait(builder);
     if (verdict === undefined) return;
     recordStart(builder, verdict.outcome, printableCause(verdict.cause));
     const cause = printableCause(causeFor(builder, verdict));
@@ -139,6 +139,19 @@ function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
   return mayAnyHaveRun(tasks)
     ? { outcome: 'timed-out', cause: `did not finish ${detail}` }
     : { outcome: 'not-started', cause: `did not start ${detail}` };
+}
+
+/** How long the task of a `natswarm run` may wait with an error, ms. Some errors, such as those after an election, pass by themselves. */
+const runWaitMs = 5_000;
+
+/** Returns the outcome of a `natswarm run` that gets no node or no address. Unlike a service, it does not wait for one. */
+function verdictOfWait(builder: ServicePlanBuilder): Verdict | undefined {
+  const [task] = builder.service.attendance ? tasksOfRun(builder.view, builder.service) : [];
+  if (task === undefined || task.nodeId !== '' || !task.status.err) return undefined;
+  const endsAt = task.meta.createdAt + runWaitMs;
+  if (builder.now >= endsAt) return { outcome: 'not-started', cause: task.status.err };
+  builder.wake(endsAt);
+  return undefined;
 }
 
 /** Reports whether some earlier tasks of the run are missing from the history, so that it is unknown whether they ran. */

@@ -202,7 +202,9 @@ function fillActiveSlots(
     }
     const slot = builder.slot(key);
     // The backup of a database member is only prepared (`ready`), and starts when it is its turn (`member-backups.ts`).
-    builder.create(slot, { desired: takesTurns(builder) ? 'ready' : 'complete' });
+    // Likewise, a `natswarm run` starts when its client has attached.
+    const isHeld = takesTurns(builder) || builder.service.attendance?.isHeld;
+    builder.create(slot, { desired: isHeld ? 'ready' : 'complete' });
     active.push(slot);
   }
   return active;

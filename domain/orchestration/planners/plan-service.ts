@@ -18,6 +18,7 @@ import { isSteady, promote, repairSlot } from './restart.ts';
 import { isOver, ServicePlanBuilder } from './service-plan-builder.ts';
 import { advanceUpdate, beginUpdate } from './update.ts';
 import { countUpdateFailures } from './update-failure.ts';
+import { followAttendance, isUnattended } from './attendance.ts';
 
 /**
  * Plans all changes that one service needs now, of its tasks and of its update. Called when the service, one of its tasks
@@ -28,8 +29,8 @@ import { countUpdateFailures } from './update-failure.ts';
 export function planService(view: View, serviceId: string, ctx: Context): Plan {
   const service = view.service(serviceId);
   if (service === undefined) return planRemoved(view, serviceId, ctx);
-  // A finished job is removed when its `natswarm.job.retain` time is over.
-  if (expiryOf(service) <= ctx.now)
+  // A finished job is removed when its `natswarm.job.retain` time is over, and a `natswarm run` when its client is gone.
+  if (expiryOf(service) <= ctx.now || isUnattended(service, ctx.now))
     return { changes: [{ op: 'delete', kind: 'service', id: serviceId }], wakeAt: ctx.now };
   const builder = new ServicePlanBuilder(view, service, ctx);
   // If the failures do not fit into one plan, the next plan counts the rest before anything is restarted.
@@ -40,6 +41,7 @@ export function planService(view: View, serviceId: string, ctx: Context): Plan {
   // These stop an update whose pre-update job has failed, or whose URL check has timed out.
   stopUnprepared(builder);
   stopUnchecked(builder);
+  followAttendance(builder);
   if (isJob(service)) reconcileJob(builder);
   else reconcileAndUpdate(builder);
   for (const slot of builder.slots.values()) {

@@ -298,7 +298,7 @@ function startOrNoteWait(builder: ServicePlanBuilder, slot: Slot, task: Task): v
   } else if (awaitsOldTask(builder, slot, task)) {
     builder.wake(endOfWait(builder, task));
     builder.note({ kind: 'old-task-stopping' });
-  } else if (hasBackupTurn(builder, task)) {
+  } else if (!builder.service.attendance?.isHeld && hasBackupTurn(builder, task)) {
     builder.patch(slot, task, { desired: wantedAs(builder.service) });
   }
 }

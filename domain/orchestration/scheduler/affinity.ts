@@ -43,6 +43,7 @@ import { explainRefusal } from './explain.ts';
 import { type Filter, onNode } from './filter.ts';
 import type { NodeSet } from './node-set.ts';
 import { type VolumesFrom, volumesFrom } from './volumes-from.ts';
+import { asOriginal, isCopy } from '../../model/service-copy.ts';
 
 // Places tasks that must or should run on a particular node: beside their local volumes or bind mounts, or beside the owner of a
 // sidecar. The entry point is `affinityOf`. The terms:
@@ -142,8 +143,9 @@ export function affinityOf(
     attempts: attemptsFor(required, preferredFilters(ties), nearPeers(view, homes, task)),
     explain: (nodes) => explainPins(view, needs.filter(isPinnedToCopy), paths, required, nodes),
     take(nodeId) {
-      // A backup task only reads the volumes, so it is not recorded as their user.
-      if (!backupPlanOf(task.spec)) for (const need of needs) homes.place(need, nodeId, task.id);
+      // A backup or a `natswarm run` only visits the volumes, so it is not recorded as their user.
+      if (!backupPlanOf(task.spec) && !isCopy(task))
+        for (const need of needs) homes.place(need, nodeId, task.id);
       return {
         ...(owner && { owner: { id: owner.id, container: containerName(owner) } }),
         ...(sourceVolumes.mounts.length > 0 && { volumesFrom: sourceVolumes.mounts }),
@@ -348,12 +350,13 @@ function ownerFor(view: View, task: Task): Task | Wait | undefined {
   if (name === undefined) return undefined;
   const service = view.serviceByName(name);
   // If the owner's service has no replica with this task's slot number, any of its replicas will do.
-  const hasSameSlot = task.slot > 0 && task.slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0);
+  const { slot } = asOriginal(task);
+  const hasSameSlot = slot > 0 && slot <= (service?.spec.Mode.Replicated?.Replicas ?? 0);
   const keepsRunning = ({ status, desired, displaced }: Task): boolean =>
     status.state === 'running' && isWanted(desired) && !displaced;
   const belongsToTask = (candidate: Task): boolean => {
     if (task.nodeId !== '') return candidate.nodeId === task.nodeId;
-    return !hasSameSlot || candidate.slot === task.slot;
+    return !hasSameSlot || candidate.slot === slot;
   };
   const owner = [...view.tasksOfService(service?.id ?? '')].findLast(
     (candidate) => keepsRunning(candidate) && belongsToTask(candidate),

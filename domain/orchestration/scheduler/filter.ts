@@ -17,6 +17,8 @@ import { drillRefusal } from './drill.ts';
 import type { LoadedNode } from './node-set.ts';
 import { recordErrorOf } from '../../model/record-error.ts';
 import { clusterMounts, Volumes } from './volumes.ts';
+import { isCopy } from '../../model/service-copy.ts';
+import { levelOf, teamsLevel } from '../../store/format/levels.ts';
 
 // The conditions that a node must meet for a task. `filtersOf` lists them. Each function that it calls returns an empty list if its
 // condition does not concern the task, so that most tasks are checked against few filters.
@@ -52,8 +54,15 @@ export function filtersOf(
     ...boundAddresses(task, view),
     ...freePorts(task, view),
     ...maxReplicas(task, view),
+    ...(isCopy(task) ? [runsCopies] : []),
   ];
 }
+
+/** An older node would expand a copy's templates with the job's own name, and so mount other volumes. */
+const runsCopies: Filter = {
+  accepts: ({ node }) => levelOf(node.description) >= teamsLevel,
+  explain: (count) => `natswarm is too old for "natswarm run" on ${nodeCount(count)}`,
+};
 
 const readable: Filter = {
   accepts: (host) => host.recordError === undefined,

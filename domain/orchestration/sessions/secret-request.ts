@@ -1,6 +1,7 @@
 import type { DependencySpec } from '../../model/dependency.ts';
 import { containerName, type Task } from '../../model/objects.ts';
 import type { EndpointSpec, Labels } from '../../model/spec.ts';
+import { asOriginal } from '../../model/service-copy.ts';
 
 /** The body of `/SecretProvider.GetSecret`, with Docker's names and numbers. Empty fields are left out. */
 export interface SecretRequest {
@@ -23,15 +24,16 @@ export function secretRequestOf(
   task: Task,
 ): SecretRequest {
   const { Hostname, Image } = task.spec.ContainerSpec;
+  const { serviceId, serviceName, serviceLabels } = asOriginal(task);
   return {
     SecretName: Name,
     TaskID: task.id,
     ...withoutEmptyFields({
       SecretLabels: labels,
       ServiceHostname: Hostname,
-      ServiceID: task.serviceId,
-      ServiceName: task.serviceName,
-      ServiceLabels: task.serviceLabels,
+      ServiceID: serviceId,
+      ServiceName: serviceName,
+      ServiceLabels: serviceLabels,
       TaskName: containerName(task),
       TaskImage: Image,
       NodeID: task.nodeId,

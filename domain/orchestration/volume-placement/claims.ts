@@ -27,6 +27,7 @@ import type { View } from '../../store/view.ts';
 import { isWanted } from '../../common/task-state.ts';
 import { blankOf } from './blank.ts';
 import { cleanPath, directoryNamesOf, holdsNoData } from './directories.ts';
+import { asOriginal, isCopy } from '../../model/service-copy.ts';
 
 /**
  * Determines which local volumes a slot (a replica of a service) claims, and whether each claim pins the slot to the node with the data. A
@@ -65,11 +66,11 @@ export const slotNameOf = ({ serviceName, slot }: Claimant): string => `${servic
 
 /**
  * Returns the name under which a copy's `users` list the slot. It equals `slotNameOf`, except that a dispatched job uses the name of its
- * job template. Otherwise every dispatch would add another user to the volume's record.
+ * job template. Otherwise every dispatch would add another user to the volume's record. A `natswarm run` uses the name of its original.
  */
 export function userNameOf(view: View, task: Claimant): string {
   const template = view.service(task.serviceId)?.dispatch?.template;
-  return template === undefined ? slotNameOf(task) : `${template}.${task.slot}`;
+  return template === undefined ? slotNameOf(asOriginal(task)) : `${template}.${task.slot}`;
 }
 
 /** Returns since when the service has relied on its volumes, ms. A dispatched job relies on the data of its template's earlier jobs. */
@@ -270,16 +271,22 @@ function belongsTo(home: Home | undefined, task: Claimant, user: string): boolea
  * - A tracked directory always pins.
  * - An anonymous volume pins if other services mount it, or if it holds database files that belong to the slot.
  * - A volume of `volumes_from` always pins.
+ * - A `natswarm run` has the claims of its original, and all of them pin, because a command must never start without the data.
  */
 export function ownClaimsOf(view: View, task: Claimant): readonly VolumeClaim[] {
   const named = volumeNamesOf(task);
-  const directories = directoriesOf(view, task);
+  const directories = directoriesOf(view, asOriginal(task));
   const anonymous = anonymousHomesOf(view, task);
   const fromSources = sourceClaimsOf(view, task);
   if (named.length + directories.length + anonymous.length === 0) return fromSources;
-  const policy = policyOfSlot(view, task);
+  const policy = policyOfSlot(view, asOriginal(task));
   if (policy === 'any') return fromSources;
   const user = userNameOf(view, task);
+  if (isCopy(task))
+    return [
+      ...[...named, ...directories].map((name) => ({ name, user, isPinned: true })),
+      ...fromSources,
+    ];
   const written = policy === 'default' ? writtenVolumesOf(task) : [];
   const claimOn = (name: string): VolumeClaim =>
     written.includes(name) && belongsTo(view.get('home', name), task, user)
@@ -376,7 +383,7 @@ export const slotsMounting = (view: View, name: string): readonly Claimant[] =>
   [...view.list('service')].flatMap((service) => slotsOfServiceMounting(view, service, name));
 
 function slotsOfServiceMounting(view: View, service: Service, name: string): readonly Claimant[] {
-  if (isFinishedJob(service)) return [];
+  if (isFinishedJob(service) || service.attendance) return [];
   const firstSlot = firstSlotOf(service);
   if (directoriesOf(view, firstSlot).includes(name)) return [firstSlot];
   const sources = localMountsOf(service.spec.TaskTemplate).map(({ Source = '' }) => Source);

@@ -9,6 +9,7 @@ import { userNameOf, userSince, type VolumeClaim } from './claims.ts';
 import { copyOn } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { lastMoveOf } from './marks.ts';
+import { asOriginal } from '../../model/service-copy.ts';
 
 /** A task's claim on a local volume, with the volume's record, which lists its copies on the nodes. */
 type RecordedClaim = VolumeClaim & { readonly home: Home };
@@ -22,10 +23,10 @@ export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'
  */
 export const isRequired = (
   view: View,
-  { serviceId }: Pick<Task, 'serviceId'>,
+  task: Task,
   { isPinned }: VolumeClaim,
   { confirmedAt = -1 }: VolumeCopy,
-): boolean => isPinned && confirmedAt >= userSince(view, serviceId);
+): boolean => isPinned && confirmedAt >= userSince(view, asOriginal(task).serviceId);
 
 /** Returns the fields that the scheduler writes into a task when it assigns the task to this node. */
 export function expectationsOf(

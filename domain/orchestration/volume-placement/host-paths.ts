@@ -17,6 +17,7 @@ import {
 } from './directories.ts';
 import { conditionOf } from './notices.ts';
 import { adoptionAdvice } from './outage.ts';
+import { asOriginal } from '../../model/service-copy.ts';
 
 /*
  * A replica stays on the node whose local disk has the files of its writable bind mounts. The swarm records where that is
@@ -46,10 +47,12 @@ export interface PinnedPath extends HostPath, WrittenPath {
 
 /** Returns the paths that keep a slot on their node, including its sidecars' paths. Paths in `natswarm.directories` are left out. */
 export const pinnedPathsOf = (view: View, task: Claimant): readonly PinnedPath[] =>
-  withSidecars(view, task).flatMap((slot) => {
-    const service = view.service(slot.serviceId);
-    return service ? pinsOf(view, service, slot) : [];
-  });
+  withSidecars(view, task)
+    .map(asOriginal)
+    .flatMap((slot) => {
+      const service = view.service(slot.serviceId);
+      return service ? pinsOf(view, service, slot) : [];
+    });
 
 /** Returns the slot's written paths without those in the label `natswarm.directories`, which are either tracked or excluded. */
 export function unlistedPathsOf(service: Draft<'service'>, slot: Claimant): readonly WrittenPath[] {

@@ -41,7 +41,9 @@ export function volumeUses(view: View): VolumeUses {
   const uses = new Map<string, VolumeUse[]>();
   for (const service of view.list('service')) {
     const { TaskTemplate } = service.spec;
-    if (isGlobal(service) || isFinishedJob(service) || backupPlanOf(TaskTemplate)) continue;
+    // Backups and the commands of `natswarm run` only visit the volumes of other services.
+    const isVisitor = backupPlanOf(TaskTemplate) !== undefined || service.attendance !== undefined;
+    if (isGlobal(service) || isFinishedJob(service) || isVisitor) continue;
     const mounts = [...localMountsOf(TaskTemplate), ...persistentAnonymousMountsOf(view, service)];
     for (const [name, mount] of directoryMountsOf(service))
       uses.getOrInsertComputed(name, () => []).push({ service, slot: firstSlotOf(service), mount });

@@ -1,3 +1,4 @@
+import type { Access } from '../../model/access.ts';
 import type { Client } from '../../model/client.ts';
 import type { Dependency } from '../../model/dependency.ts';
 import { nameKey, nodeNames } from '../../model/node-names.ts';
@@ -34,6 +35,7 @@ const dependencyKind = kindRow<Dependency>()({
  * last wrote the object's spec.
  */
 export const table = {
+  access: kindRow<Access>()({ hasVersionOfSpec: false, indexes: {} }),
   actor: actorKind,
   client: kindRow<Client>()({
     hasVersionOfSpec: false,

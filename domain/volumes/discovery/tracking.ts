@@ -50,6 +50,7 @@ import {
 } from '../../orchestration/volume-placement/lifecycle.ts';
 import { isUnknownMove, lastMoveOf } from '../../orchestration/volume-placement/marks.ts';
 import type { Reports } from '../../orchestration/volume-placement/sizes.ts';
+import { isCopy } from '../../model/service-copy.ts';
 
 /**
  * Updates the records of local volumes (`Home`) from what tasks do. A record lists the volume's copies on the nodes; a copy that tasks use
@@ -86,7 +87,8 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
   const homes = new HomeDrafts(view);
   const stopped: Task[] = [];
   const assigned = tasks
-    .filter(({ nodeId }) => nodeId !== '')
+    // A `natswarm run` pins nothing.
+    .filter((task) => task.nodeId !== '' && !isCopy(task))
     .toSorted((a, b) => a.meta.createdAt - b.meta.createdAt);
   // Only the newest task of each replica decides where that replica's volumes are.
   const newest = new Map(assigned.map((task) => [userNameOf(view, task), task]));

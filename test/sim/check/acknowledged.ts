@@ -86,6 +86,7 @@ export class AcknowledgedCheck {
         kind === 'home' ||
         kind === 'domain' ||
         kind === 'proxy' ||
+        kind === 'access' ||
         kind === 'alerting' ||
         kind === 'evidence' ||
         kind === 'hostPaths' ||

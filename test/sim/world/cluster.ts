@@ -327,6 +327,7 @@ function changeText({ kind, id, before, after }: Applied): string {
       return `volume ${id} ${after.transfer?.step ?? ''} ${after.copies.map(({ nodeId, state }) => `${short(nodeId)} ${state}`).join()}`;
     case 'domain':
     case 'proxy':
+    case 'access':
     case 'alerting':
     case 'evidence':
     case 'hostPaths':
