@@ -250,6 +250,40 @@ test('the SDK of the last release works with today’s manager', async () => {
   });
 });
 
+test('a client with only container.run runs a command, and the run is removed', async () => {
+  const runner = await programs.letIn('runner', 'container.run');
+  expect(await runner.runCommand('web', ['sh', '-c', 'ls /run/secrets; exit 3'])).toMatchObject({
+    outcome: 'failed',
+    exitCode: 3,
+    logs: [{ text: 'key' }],
+  });
+  const stop = new AbortController();
+  const onLog = (): void => stop.abort();
+  const endless = ['sh', '-c', 'echo up; sleep 600'];
+  await expect(runner.runCommand('web', endless, { onLog, signal: stop.signal })).rejects.toThrow();
+  expect(await manager.daemon.mustDocker('service', 'ls')).not.toContain('-run-');
+  for (const call of [bus, http]) {
+    const { ID: id } = await call('container.run', { id: 'web', command: ['true'], attach: true });
+    const isReady = async () => (await call('container.attend', { id })).State === 'ready';
+    await until(isReady, 10_000, 'the container');
+    await call('container.remove', { id });
+    await expect(call('container.remove', { id: 'web' })).rejects.toThrow('not found');
+    await expect(call('container.attend', { id: '__proto__' })).rejects.toThrow('not found');
+  }
+});
+
+test('a run needs a permission for its service', async () => {
+  const owner = await programs.letIn('owner', 'service:web');
+  expect(await owner.runCommand('web', ['true'])).toMatchObject({ outcome: 'succeeded' });
+  const { ID: id } = await bus('container.run', { id: 'web', command: ['true'], attach: true });
+  const other = await programs.letIn('other', 'read', 'service:db', 'stack:web', 'service.run');
+  const denied = { code: 'PermissionDenied' };
+  await expect(other.runCommand('web', ['true'])).rejects.toMatchObject(denied);
+  await expect(other.call('container.attend', { id, start: true })).rejects.toMatchObject(denied);
+  await expect(other.call('container.remove', { id })).rejects.toMatchObject(denied);
+  await bus('container.remove', { id });
+});
+
 test('the other responses match their schemas', async () => {
   const id = 'web';
   for (const noun of ['service', 'task', 'node', 'secret', 'volume'] as const) {

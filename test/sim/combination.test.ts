@@ -8,6 +8,7 @@ import { checkReleases } from './check/releases.ts';
 import { BackupTests } from './combination/backup-tests.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
+import { Commands } from './combination/commands.ts';
 import { CrashLoops } from './combination/crash-loops.ts';
 import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
@@ -35,6 +36,7 @@ async function attempt(step: () => unknown): Promise<void> {
 /** The features that only some seeds have. */
 interface Extras {
   readonly jobs: OneOffJobs | undefined;
+  readonly commands: Commands | undefined;
   readonly wiretap: Wiretap | undefined;
   readonly built: BuiltJobs | undefined;
   readonly closedPort: ClosedPort | undefined;
@@ -52,6 +54,7 @@ async function disturb(
   history: string[],
   {
     jobs,
+    commands,
     wiretap,
     built,
     closedPort,
@@ -76,6 +79,7 @@ async function disturb(
   const shutdowns = new Shutdowns(scenario, seed);
   for (const turn of range(0, 40)) {
     jobs?.step();
+    await attempt(() => commands?.step());
     await built?.step();
     closedPort?.step();
     await attempt(() => database?.step(history));
@@ -170,6 +174,8 @@ const hasFullNodes = (seed: number): boolean => [4, 21].includes(seed % 32);
 
 const hasCrashLoops = (seed: number): boolean => seed % 8 === 2 && !regressions.includes(seed);
 
+const hasCommands = (seed: number): boolean => seed % 8 === 5 && !regressions.includes(seed);
+
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
 const hasResizedServices = (seed: number): boolean =>
@@ -213,6 +219,7 @@ test.each(
   const guarantees = new Guarantees(scenario);
   // even seeds keep the histories in which they have found bugs
   const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
+  const commands = hasCommands(seed) ? new Commands(world, seed) : undefined;
   const wiretap = jobs && new Wiretap(world, seed);
   const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
   const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
@@ -231,6 +238,7 @@ test.each(
     built?.observe(applied);
     wiretap?.observe(applied);
     jobs?.observe(applied);
+    commands?.observe(applied);
     scenario.observe(applied);
     guarantees.check(applied);
     checkReleases({ applied, store: world.store });
@@ -238,12 +246,19 @@ test.each(
   const history: string[] = [];
   try {
     const extras = { jobs, wiretap, built, closedPort, database, fullNodes, imageDatabase };
-    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized });
+    await disturb(scenario, seed, history, {
+      ...extras,
+      backupTests,
+      crashLoops,
+      resized,
+      commands,
+    });
     await recover(scenario);
     await imageDatabase?.conclude();
     crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();
+    commands?.conclude();
     await built?.conclude();
     await database?.conclude();
   } catch (error) {

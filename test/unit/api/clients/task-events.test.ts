@@ -69,8 +69,11 @@ test('lost tasks have the same IDs whatever the order of a manager’s index', (
   const { store } = running().world;
   const before = store.node('n1') as Node;
   const change: Applied = { kind: 'node', id: 'n1', before, after: { ...before, status: down } };
-  const reversed = { tasksOfNode: (id: string) => [...store.tasksOfNode(id)].toReversed() };
-  const eventsIn = (view: Pick<View, 'tasksOfNode'>) =>
+  const reversed = {
+    node: (id: string) => store.node(id),
+    tasksOfNode: (id: string) => [...store.tasksOfNode(id)].toReversed(),
+  };
+  const eventsIn = (view: Pick<View, 'tasksOfNode' | 'node'>) =>
     new EventFeed(1, 0).take([change], 1, 0, [], view);
   expect(eventsIn(store)).toHaveLength(4);
   expect(eventsIn(reversed)).toEqual(eventsIn(store));
