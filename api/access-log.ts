@@ -4,6 +4,7 @@ import { TokenBucket } from '../domain/common/bucket.ts';
 import { limits } from '../domain/common/limits.ts';
 import { swarmLabels } from '../engine/docker-config.ts';
 import { ifAbsent } from '../engine/docker-errors.ts';
+import { inspectContainer } from '../engine/engine-containers.ts';
 import { background } from '../lib/report.ts';
 import type { AccessReporter, Deps } from './call.ts';
 import { remoteSenderOf } from './listeners/relay.ts';
@@ -91,10 +92,7 @@ export class AccessLog implements AccessReporter {
   /** Finds a container as `containerPlace` does: one of this node has priority over a task's name. */
   async #containerNamed(reference: string): Promise<Target> {
     const { swarm, engine } = this.#ports;
-    const local = await engine.docker
-      .getContainer(encodeURIComponent(reference))
-      .inspect()
-      .catch(ifAbsent);
+    const local = await inspectContainer(engine, reference).catch(ifAbsent);
     if (local !== undefined) {
       const task = local.Config.Labels?.[swarmLabels.taskId];
       return { task, container: local.Name.replace(/^\//, ''), node: swarm.local().nodeId };

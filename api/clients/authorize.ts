@@ -58,21 +58,9 @@ export async function authorizeRequest(
   const isJobId = definition.isForDispatchers && permission === 'service' && isId(idOrName);
   if (found === undefined && (mayLearnOfAbsence(client, idOrName) || isJobId))
     throw new Fault('NotFound', `service ${idOrName} not found`);
-  requirePermission(
-    client,
-    operation,
-    definition,
-    found && subjectOf(found),
-    found?.dispatch?.template,
-  );
+  requirePermission(client, operation, definition, found?.spec, found?.dispatch?.template);
   return found === undefined ? request : { ...request, id: found.id };
 }
-
-/** Returns the name and labels by which permissions select a service. The job of a `natswarm run` counts as the service that it copies. */
-const subjectOf = ({ spec }: Service): Pick<Service['spec'], 'Name' | 'Labels'> => ({
-  Name: spec.TaskTemplate?.CopyOf?.serviceName ?? spec.Name,
-  Labels: spec.Labels,
-});
 
 /** Returns the ID of a swarm network, or throws `NotFound`. Unlike Docker's API, it does not accept the engine's local networks. */
 function networkIdOf(view: View, idOrName: string): string {

@@ -18,6 +18,7 @@ import {
 import { didYouMean } from '../../domain/common/nearest.ts';
 import { isTerminal, type TaskState } from '../../domain/common/task-state.ts';
 import { ifNotFound, isNotFound } from '../../lib/http-error.ts';
+import { runLabel } from '../../domain/spec/labels/run.ts';
 
 /** A selected task that has been assigned to a node. */
 export interface LogTask extends ApiTask {
@@ -36,6 +37,10 @@ export const endOf = ({ Status: { State, Timestamp = '' } }: ApiTask): number =>
 /** Reports whether the task has or had a container, and so may have a log. */
 export const hasLog = ({ Status }: ApiTask): boolean =>
   Status.State === 'running' || (Status.ContainerStatus?.ContainerID ?? '') !== '';
+
+/** Reports whether the service is anything but a `natswarm run` whose output goes only to its client. */
+const keepsLogs = ({ Spec }: ApiService): boolean =>
+  Spec.Labels?.[runLabel] === undefined || Spec.TaskTemplate.LogDriver?.Name !== 'none';
 
 /** The maximum number of services in one request for tasks, because the URL's length is limited. */
 const servicesPerRequest = 100;
@@ -80,7 +85,7 @@ export class Catalog {
       this.#client.get<readonly ApiService[]>('/services'),
       this.#client.get<readonly ApiNode[]>('/nodes'),
     ]);
-    const { selected = [], others = [] } = Object.groupBy(all, (service) =>
+    const { selected = [], others = [] } = Object.groupBy(all.filter(keepsLogs), (service) =>
       this.targets.some((one) => coversService(one, scopeOf(service))) ? 'selected' : 'others',
     );
     const hosts = new Map(nodes.map(({ ID, Description }) => [ID, Description?.Hostname]));

@@ -70,6 +70,7 @@ export interface Spec {
     readonly GlobalJob?: object;
   };
   readonly TaskTemplate: {
+    readonly LogDriver?: { readonly Name?: string } | null;
     readonly ContainerSpec?: {
       readonly Image?: string;
       readonly Command?: readonly string[] | null | undefined;

@@ -101,10 +101,8 @@ test('binary input passes through an image without a shell on another node, and 
 
 test('-it gives the command a terminal of the client’s size, which passes Ctrl+C on', async () => {
   const session = `stty rows 31 cols 97; ${natswarm.join(' ')} run -it shop_db sh`;
-  await using terminal = new RunningCommand([
-    ...hosts.laptop.entering,
-    ...['script', '--quiet', '--return', '--command', session, '/dev/null'],
-  ]);
+  const script = ['script', '--quiet', '--return', '--command', session, '/dev/null'];
+  await using terminal = new RunningCommand([...hosts.laptop.entering, ...script]);
   const type = (text: string): boolean => terminal.child.stdin.write(text);
   await untilPrinted(terminal, '# ');
   type('until [ "$(stty size)" = "31 97" ]; do usleep 50000; done; stty size | tr " " x; cat\r');
@@ -130,6 +128,10 @@ test('a run reaches its service, has none of its names, ports or health check, a
   const inspect = `docker inspect --format '${format}' $(docker ps -qf name=shop_db-run)`;
   expect(await hosts.host(2).must(...BASH, inspect)).toBe('[NONE] map[]');
   expect(await docker('service ls --filter name=shop_db-run --format {{.Ports}}')).toBe('');
+  expect(await hosts.laptop.run(...natswarm, 'logs', 'shop')).toMatchObject({
+    code: 0,
+    stderr: '',
+  });
   command.child.kill('SIGINT');
   expect(await command.ended).toBe(9);
 });

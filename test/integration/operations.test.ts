@@ -272,11 +272,9 @@ test('a client with only container.run runs a command, and the run is removed', 
   }
 });
 
-test('a run needs a permission for its service', async () => {
-  const owner = await programs.letIn('owner', 'service:web');
-  expect(await owner.runCommand('web', ['true'])).toMatchObject({ outcome: 'succeeded' });
+test('older permissions do not include runs', async () => {
   const { ID: id } = await bus('container.run', { id: 'web', command: ['true'], attach: true });
-  const other = await programs.letIn('other', 'read', 'service:db', 'stack:web', 'service.run');
+  const other = await programs.letIn('other', 'services', 'service:web', 'service.run');
   const denied = { code: 'PermissionDenied' };
   await expect(other.runCommand('web', ['true'])).rejects.toMatchObject(denied);
   await expect(other.call('container.attend', { id, start: true })).rejects.toMatchObject(denied);

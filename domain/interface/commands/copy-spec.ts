@@ -55,8 +55,8 @@ export function copySpec(
     Resources: spec.Resources?.Limits && { Limits: spec.Resources.Limits },
     RestartPolicy: { Condition: 'none', MaxAttempts: 0 } as const,
     Placement: compact({ Constraints, Platforms }),
-    Networks: spec.Networks?.filter(({ Target }) => !isProxyNetwork(view, Target)).map(
-      ({ Aliases: _, ...network }) => network,
+    Networks: spec.Networks?.filter(({ Target }) => !isProxyNetwork(view, Target)).map((network) =>
+      compact({ ...network, Aliases: undefined }),
     ),
     // Output that goes to a client, such as a database dump, must not also end up in logs.
     LogDriver: options.attach ? { Name: 'none' } : spec.LogDriver,

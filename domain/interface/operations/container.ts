@@ -6,7 +6,7 @@ import { changed, type Definitions, flag, needs, takes, text, texts } from './de
 import { jobResult } from './job.ts';
 
 const ofRun = {
-  permission: 'service',
+  permission: 'admin',
   partOf: ['container.run'],
   feature: [teamsLevel, 'one-off commands'],
 } as const;
@@ -16,7 +16,7 @@ const runId = needs(text, 'ID of the run');
 export const containerOperations = {
   'container.run': {
     summary: 'run a command in a new container with a service’s image, settings and data',
-    permission: 'service',
+    permission: 'admin',
     isRoot: true,
     effect: 'change',
     feature: ofRun.feature,

@@ -5,7 +5,7 @@ import { compact } from '../../common/compact.ts';
 import type { Home } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { backupTermsOf } from './backup-terms.ts';
-import { userNameOf, userSince, type VolumeClaim } from './claims.ts';
+import { type Claimant, userNameOf, userSince, type VolumeClaim } from './claims.ts';
 import { copyOn } from './copies.ts';
 import { isDirectory } from './directories.ts';
 import { lastMoveOf } from './marks.ts';
@@ -23,7 +23,7 @@ export type Expectations = Pick<Task, 'localVolumes' | 'backup' | 'otherBackups'
  */
 export const isRequired = (
   view: View,
-  task: Task,
+  task: Claimant,
   { isPinned }: VolumeClaim,
   { confirmedAt = -1 }: VolumeCopy,
 ): boolean => isPinned && confirmedAt >= userSince(view, asOriginal(task).serviceId);

@@ -37,7 +37,8 @@ export class Commands {
       if (before?.nodeId !== '' || !isLiveOnNode(after)) continue;
       for (const { name } of ownClaimsOf(store, after)) {
         const home = store.get('home', name);
-        const isBesideData = homesOf(home).length === 0 || copyOn(home, after.nodeId);
+        const isBesideData: boolean =
+          homesOf(home).length === 0 || copyOn(home, after.nodeId) !== undefined;
         assert(isBesideData, `a run is not on the node with volume ${name}`);
       }
     }
