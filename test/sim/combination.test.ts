@@ -8,6 +8,7 @@ import { checkReleases } from './check/releases.ts';
 import { BackupTests } from './combination/backup-tests.ts';
 import { BuiltJobs } from './combination/built-jobs.ts';
 import { ClosedPort } from './combination/closed-port.ts';
+import { Commands } from './combination/commands.ts';
 import { CrashLoops } from './combination/crash-loops.ts';
 import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
@@ -36,6 +37,7 @@ async function attempt(step: () => unknown): Promise<void> {
 /** The features that only some seeds have. */
 interface Extras {
   readonly jobs: OneOffJobs | undefined;
+  readonly commands: Commands | undefined;
   readonly wiretap: Wiretap | undefined;
   readonly built: BuiltJobs | undefined;
   readonly closedPort: ClosedPort | undefined;
@@ -54,6 +56,7 @@ async function disturb(
   history: string[],
   {
     jobs,
+    commands,
     wiretap,
     built,
     closedPort,
@@ -79,6 +82,7 @@ async function disturb(
   const shutdowns = new Shutdowns(scenario, seed);
   for (const turn of range(0, 40)) {
     jobs?.step();
+    await attempt(() => commands?.step());
     await built?.step();
     closedPort?.step();
     key?.step(history);
@@ -176,6 +180,8 @@ const hasCrashLoops = (seed: number): boolean => seed % 8 === 2 && !regressions.
 
 const hasShippingKey = (seed: number): boolean => seed % 4 === 2 && !regressions.includes(seed);
 
+const hasCommands = (seed: number): boolean => seed % 8 === 5 && !regressions.includes(seed);
+
 const hasOldNodes = (seed: number): boolean => seed % 8 === 6 && !regressions.includes(seed);
 
 const hasResizedServices = (seed: number): boolean =>
@@ -219,6 +225,7 @@ test.each(
   const guarantees = new Guarantees(scenario);
   // even seeds keep the histories in which they have found bugs
   const jobs = seed % 2 === 1 ? new OneOffJobs(world, seed) : undefined;
+  const commands = hasCommands(seed) ? new Commands(world, seed) : undefined;
   const wiretap = jobs && new Wiretap(world, seed);
   const built = seed % 8 === 7 ? new BuiltJobs(world, seed) : undefined;
   const closedPort = seed % 4 === 1 ? new ClosedPort(scenario, seed) : undefined;
@@ -239,6 +246,7 @@ test.each(
     built?.observe(applied);
     wiretap?.observe(applied);
     jobs?.observe(applied);
+    commands?.observe(applied);
     scenario.observe(applied);
     guarantees.check(applied);
     checkReleases({ applied, store: world.store });
@@ -246,12 +254,20 @@ test.each(
   const history: string[] = [];
   try {
     const extras = { jobs, wiretap, built, closedPort, database, fullNodes, imageDatabase };
-    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized, key });
+    await disturb(scenario, seed, history, {
+      ...extras,
+      backupTests,
+      crashLoops,
+      resized,
+      commands,
+      key,
+    });
     await recover(scenario);
     await imageDatabase?.conclude();
     crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();
+    commands?.conclude();
     await built?.conclude();
     await database?.conclude();
     await key?.conclude();
