@@ -6,6 +6,7 @@ import type { ReadOptions } from '../actors/manager/ports.ts';
 import type { ResolvedImages } from '../actors/manager/remote/image-names.ts';
 import type { ImagesOfNode, PushOfNode } from '../actors/manager/remote/images.ts';
 import type { LogItem } from '../actors/manager/remote/log-items.ts';
+import type { StackNode } from '../actors/manager/remote/stacks.ts';
 import type { LogReading } from '../actors/manager/remote/task-logs.ts';
 import type { NodeTree } from '../actors/manager/remote/trees.ts';
 import type { NodeLoad } from '../bus/protocol.ts';
@@ -92,6 +93,8 @@ export interface LocalSwarm {
   ): Promise<readonly PushOfNode[]>;
   /** Returns the volumes that each node currently has. */
   inventories(wanted?: readonly string[]): Promise<Inventories>;
+  /** Returns the requests about a stack's volumes and builds that can be sent to a node. */
+  stackNode(nodeId: string): Pick<StackNode, keyof StackNode>;
   volumeDevices(view: View): Promise<DeviceReports>;
   /** Reports what is at these host paths, for the nodes that respond. */
   locate(view: View, paths: readonly NodePath[]): Promise<PathReports>;

@@ -64,6 +64,22 @@ const cleanupRequest = v.object({ cleanup: countWithin(1, 99), keep });
 export type CleanupRequest = Readonly<v.InferOutput<typeof cleanupRequest>>;
 
 /**
+ * Requests the builds of the stack `buildsOf` that `keep` does not name. With `removeOlderThanMs`, the node first removes those that it
+ * has had for that long. It is a duration, because the node's clock may differ.
+ */
+const buildsRequest = v.object({
+  buildsOf: shortName,
+  keep,
+  removeOlderThanMs: v.exactOptional(count),
+});
+export type BuildsRequest = Readonly<v.InferOutput<typeof buildsRequest>>;
+
+const buildsReply = v.object({ ok: v.literal(true), names: cutList(line, limits.imagesListedMax) });
+/** The names of a stack's builds that a node still has. */
+export type StackBuilds = { readonly names: readonly string[] };
+export const buildsFrom = reader(buildsReply);
+
+/**
  * A manager's image request to a node. The first field of each variant says what the node must do:
  * - `image`: offer this image to other nodes.
  * - `locate`: report whether it has one of the pinned builds.
@@ -73,6 +89,7 @@ export type CleanupRequest = Readonly<v.InferOutput<typeof cleanupRequest>>;
  * - `fetched`: list the images that may be removed, up to this number.
  * - `remove`: remove these images.
  * - `cleanup`: free disk space, as described at `cleanupRequest`.
+ * - `buildsOf`: list or remove a stack's builds, as described at `buildsRequest`.
  */
 const imageRequest = v.union([
   v.object({ image, pins: v.exactOptional(pins), isForFetch: v.exactOptional(v.boolean()) }),
@@ -86,6 +103,7 @@ const imageRequest = v.union([
   v.object({ fetched: countWithin(1, limits.imagesListedMax), keep }),
   v.object({ remove: cutList(image, limits.imagesListedMax), keep }),
   cleanupRequest,
+  buildsRequest,
 ]);
 export const imageRequestFrom = reader(imageRequest);
 

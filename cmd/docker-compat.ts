@@ -37,7 +37,8 @@ export function commandFirst(args: readonly string[]): readonly string[] {
 }
 
 const dockerCommands = [
-  /^(?:service|stack|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
+  /^stack (?!(?:rm|help|-h|--help) |$)(?:[a-z]+ )?/,
+  /^(?:service|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
   /^(?:ps|exec|run|inspect|info|images|build|pull|push|login|stats|cp) /,
   /^node (?:demote|inspect|list|ls|promote|ps|remove|rm|update) /,
   /^swarm (?:init|join|join-token|leave|update|ca|unlock|unlock-key) /,

@@ -8,6 +8,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'release ls shop',
     'release diff shop 41 42',
     'release rollback shop 41',
+    'stack rm shop-pr1 --volumes',
     'secret update db_password password.txt',
     'config update nginx_conf nginx.conf',
     'proxy enable --email ADDRESS',

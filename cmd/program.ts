@@ -27,6 +27,7 @@ import { addProxyCommands } from './proxy/command.ts';
 import { addAlertCommands } from './alert/command.ts';
 import { addRecoveryCommands } from './recovery/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
+import { addStackCommands } from './stack/command.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
 import { defaultHost } from '../client/host.ts';
@@ -47,6 +48,7 @@ export function addCommands(): void {
   addTreeCommand(program);
   addImageCommands(program);
   addVolumeCommands(program);
+  addStackCommands(program);
   addRecoveryCommands(program);
   addAlertCommands(program);
   addProxyCommands(program);

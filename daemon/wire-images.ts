@@ -122,7 +122,13 @@ export function nodeImages(
     };
     return followEvents(engine, { type: ['image'] }, announce, until);
   };
-  return Object.assign(images, { serve, watch, close, cleanUp: cleanup.removeOne.bind(cleanup) });
+  return Object.assign(images, {
+    serve,
+    watch,
+    close,
+    cleanUp: cleanup.removeOne.bind(cleanup),
+    stackBuilds: cleanup.stackBuilds.bind(cleanup),
+  });
 }
 
 /** Deletes the leftover parts of images. A failure is only logged. */

@@ -22,6 +22,7 @@ export interface ListedImage {
   readonly ParentId?: string;
   readonly RepoTags?: readonly string[] | null;
   readonly RepoDigests?: readonly string[] | null;
+  readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Size: number;
   readonly Created: number;
   /** Present if `shared-size` was requested; -1 if it is unknown. */

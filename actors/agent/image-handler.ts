@@ -71,6 +71,7 @@ export class ImageHandler {
     if ('fetched' in request)
       return firstOf(await this.#images.fetched(request.keep), request.fetched);
     if ('cleanup' in request) return { removed: (await this.#images.cleanUp?.(request)) ?? [] };
+    if ('buildsOf' in request) return { names: (await this.#images.stackBuilds?.(request)) ?? [] };
     if ('remove' in request) return { removed: await this.#remove(request.remove, request.keep) };
     // The remaining kind asks what this node can serve of an image: one offer for each platform.
     const [offer, ...more] = await this.#images.offers(

@@ -32,6 +32,7 @@ import {
   pruneImages,
   pushImage,
 } from '../manager/remote/images.ts';
+import { StackNode } from '../manager/remote/stacks.ts';
 import {
   disksOf,
   inventoriesOf,
@@ -364,6 +365,7 @@ export class SwarmNode {
     const found = await findImage(this.#reach, nodesWithImages(view), image, { pins });
     return pushImage(this.#reach.bus, view, image, found, nodeIds, pins);
   }
+  readonly stackNode = (nodeId: string) => new StackNode(this.#reach.bus, nodeId);
   readonly volumeDevices = (view: View) => volumeDevicesOf(this.#reach.bus, view);
   readonly inventories = async (wanted?: readonly string[]) =>
     inventoriesOf(this.#reach.bus, await this.read(), wanted);

@@ -56,6 +56,7 @@ export function changeEvent(change: Applied, isCommanded = false): BusEvent | un
     case 'actor':
     case 'alerting':
     case 'evidence':
+    case 'cleanup':
     case 'hostPaths':
     case 'lease':
     case 'recovery':

@@ -19,6 +19,7 @@ import { registryHandlers } from './registry.ts';
 import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
 import { serviceStatusHandlers } from './service-status.ts';
+import { stackHandlers } from './stack.ts';
 import { volumeHandlers } from './volume.ts';
 
 /** The handlers of the operations. An operation without one is forwarded to the leader's command of the same name. */
@@ -31,6 +32,7 @@ export const handlers: Handlers = {
   'service.rebalance': rebalance,
   ...releaseHandlers,
   ...volumeHandlers,
+  ...stackHandlers,
   ...recoveryHandlers,
   ...alertHandlers,
   ...maintenanceHandlers,

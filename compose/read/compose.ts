@@ -1,6 +1,7 @@
 // Reads Compose projects by running `docker compose config`, which merges the files, interpolates variables and prints the result as JSON.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { composeName } from '../../domain/orchestration/images/stack-builds.ts';
 import { type Outcome, type ProcessOptions, runProcess } from '../../lib/process.ts';
 import { routeSecretsIn, usingRouteSecrets, withRouteSecrets } from './route-secrets.ts';
 import { type ComposeProject, variablesOf } from '../translate/stack-file.ts';
@@ -161,13 +162,6 @@ export async function serviceNames(
   });
   return code === 0 ? stdout.trim().split('\n') : undefined;
 }
-
-/** Converts a stack name to a valid Compose project name, which allows fewer characters. */
-const composeName = (stack: string): string =>
-  stack
-    .toLowerCase()
-    .replaceAll(/[^a-z0-9_-]/g, '-')
-    .replace(/^[_-]+/, '') || 'stack';
 
 const plainLines = (log: string): readonly string[] => log.split('\n').flatMap(plainLine);
 

@@ -1,3 +1,4 @@
+import { contentName, type ImageName } from '../../domain/orchestration/images/stack-builds.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import type { ApiService } from '../../domain/model/docker-api.ts';
 import { ifNotFound } from '../../lib/http-error.ts';
@@ -108,16 +109,4 @@ export async function tagBuild(
     'natswarm-build-ms': String(Math.floor(buildMs)),
   });
   await api.sendRequest('POST', `/images/${image}/tag?${query.toString()}`);
-}
-
-type ImageName = Readonly<Record<'repo' | 'tag', string>>;
-
-const tagLengthMax = 128;
-
-/** Returns an image's content-based name: `app:1` with ID `f0e1d2c3b4a5…` becomes repo `app` and tag `1-f0e1d2c3b4a5`. */
-export function contentName(image: string, id: string): ImageName {
-  const [, repo = image, tag = 'latest'] = /^(.+?)(?::([\w.-]+))?$/.exec(image) ?? [];
-  const short = id.replace(/^sha256:/, '').slice(0, 12);
-  const tagPrefix = tag === 'latest' ? '' : `${tag.slice(0, tagLengthMax - short.length - 1)}-`;
-  return { repo, tag: tagPrefix + short };
 }

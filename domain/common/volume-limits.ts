@@ -5,6 +5,8 @@ export const volumeLimits = {
   /** Slots that are recorded for one copy. Larger services with the policy `prefer` are not tracked. */
   volumeUsersMax: 256,
   volumePeersMax: 64,
+  /** Copies of volumes, plus removed stacks, that one node may still have to delete. */
+  pendingDeletionsMax: 10_000,
   /** Paths in a service's label `natswarm.directories`. */
   directoriesMax: 64,
   /** Bind mounts on local disks that are recorded for one service, and the length of their paths. */

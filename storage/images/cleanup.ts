@@ -1,6 +1,6 @@
 import type { StoredList } from '../../actors/agent/ports/agent.ts';
 import { EngineError } from '../../actors/agent/ports/executor.ts';
-import type { CleanupRequest, ImageList } from '../../bus/image-bodies.ts';
+import type { BuildsRequest, CleanupRequest, ImageList } from '../../bus/image-bodies.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import {
   type BuildPeriod,
@@ -21,6 +21,9 @@ import {
   tagsOf,
   withRecord,
 } from '../../domain/orchestration/images/removable.ts';
+import { buildReferences } from '../../domain/orchestration/images/stack-builds.ts';
+import { stackOf } from '../../domain/spec/labels/stack.ts';
+import { swarmLabels } from '../../engine/docker-config.ts';
 import { sameData } from '../../domain/common/same-data.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { hasStatus } from '../../engine/docker-errors.ts';
@@ -199,6 +202,55 @@ export class ImageCleanup {
     const image = await inspectImage(this.#engine, name);
     if (image === undefined || !ownReferences(this.#records.read(), image).includes(name))
       throw new EngineError(`${name} was not pulled, fetched or built by natswarm`, false);
+    await this.#removeName(name, image, keep);
+  }
+
+  /**
+   * Removes a stack's unused builds if the request says so, and resolves with the names of those that are left. A build that only the
+   * stack's own task containers use counts as left, because the agent is about to remove them.
+   */
+  async stackBuilds({
+    buildsOf: stack,
+    keep,
+    removeOlderThanMs,
+  }: BuildsRequest): Promise<readonly string[]> {
+    const before = this.#wallNow() - (removeOlderThanMs ?? 0);
+    const images = await listImages(this.#engine);
+    const containers = await listContainers(this.#engine, { all: true });
+    const foreign = containers.filter(
+      ({ Labels }) => stackOf(Labels) !== stack || !Labels[swarmLabels.taskId],
+    );
+    const isUsed = await this.#usageTest(keep, foreign);
+    const left: string[] = [];
+    // The newest image goes first, because it may be built on an older one.
+    for (const image of images.toSorted((a, b) => b.Created - a.Created)) {
+      const names = buildReferences(this.#records.read(), image, stack, before);
+      if (names.length === 0 || (await isUsed(image))) continue;
+      const hasContainer = containers.some(({ ImageID }) => ImageID === image.Id);
+      if (removeOlderThanMs === undefined || hasContainer) left.push(...names);
+      else await this.#removeBuild(names, image.Id, keep);
+    }
+    return left;
+  }
+
+  /** Removes a build's names. The build stays if the engine refuses, for example because a user's image is built on it. */
+  async #removeBuild(
+    names: readonly string[],
+    id: string,
+    keep: CleanupRequest['keep'],
+  ): Promise<void> {
+    for (const name of names) {
+      const image = await inspectImage(this.#engine, name);
+      // Another deploy may have moved Compose's tag meanwhile.
+      if (image?.Id === id) await this.#removeName(name, image, keep).catch(ignoreRefusal);
+    }
+  }
+
+  async #removeName(
+    name: string,
+    image: InspectedImage,
+    keep: CleanupRequest['keep'],
+  ): Promise<void> {
     // `noprune` keeps the engine from deleting untagged parents, which may be the user's. `#removeSteps` removes natswarm's own.
     await removeImage(this.#engine, name, { noprune: 1 });
     // A reference by digest may keep the image alive after its last tag is gone. Such an image is removed by its ID.
@@ -262,9 +314,12 @@ export class ImageCleanup {
     return new Map(listed.map((image) => [image.Id, image]));
   }
 
-  /** Resolves with a test of whether a container, a service or a release uses an image. */
-  async #usageTest(keep: CleanupRequest['keep']): Promise<UsageTest> {
-    const containers = await listContainers(this.#engine, { all: true });
+  /** Resolves with a test of whether a container, a service or a release uses an image. `users` limits the containers that count. */
+  async #usageTest(
+    keep: CleanupRequest['keep'],
+    users?: readonly { readonly ImageID: string }[],
+  ): Promise<UsageTest> {
+    const containers = users ?? (await listContainers(this.#engine, { all: true }));
     const ofContainers = new Set(containers.map(({ ImageID }) => ImageID));
     const isReferred = referredToBy(keep.references);
     return async (image) =>

@@ -5,6 +5,7 @@ import {
   isDirectory,
   volumeDisplayName,
 } from '../../domain/orchestration/volume-placement/directories.ts';
+import { creatorIn } from '../../domain/spec/labels/volume.ts';
 import { refusals } from '../../domain/volumes/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
@@ -39,9 +40,16 @@ export function directoryOf(name: string, volume: EngineVolume | undefined): str
   return dir;
 }
 
+const isPlain = ({ Driver, Options }: EngineVolume): boolean =>
+  Driver === 'local' && Object.keys(Options ?? {}).length === 0;
+
+/** Returns who has created the volume. A volume with driver options has no creator, because its data is somewhere else. */
+export const creatorOf = (volume: EngineVolume): string | undefined =>
+  isPlain(volume) ? creatorIn(volume.Labels ?? {}) : undefined;
+
 /** Returns the volume if it is plain: a local volume without driver options. Throws otherwise. */
 export function requirePlain(name: string, volume: EngineVolume | undefined): EngineVolume {
-  if (volume?.Driver === 'local' && Object.keys(volume.Options ?? {}).length === 0) return volume;
+  if (volume && isPlain(volume)) return volume;
   throw volumeRefusal(
     volume
       ? `volume ${name} has driver options: copy its data yourself, then run "natswarm volume adopt"`
@@ -90,7 +98,8 @@ export async function untilUnused(
 type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnchanged'>;
 
 /**
- * Erases a copy of a volume. No other function erases copies; `domain/orchestration/volume-placement/lifecycle.ts` decides when to erase.
+ * Erases a copy of a volume. No other function erases copies; `domain/orchestration/volume-placement/lifecycle.ts` decides when to erase,
+ * and `domain/volumes/transfers/cleanup.ts` after a stack's removal.
  * The stopped containers of past tasks that still refer to the volume are removed too. A tracked directory (a bind-mounted host path)
  * belongs to its user, so it is never erased, only forgotten.
  */

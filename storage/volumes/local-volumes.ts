@@ -32,6 +32,7 @@ import { mountsBelow } from '../mounts.ts';
 import { runImageJob } from '../recovery/image-jobs.ts';
 import { archiveOf, receiveArchive } from './archive.ts';
 import {
+  creatorOf,
   directoryOf,
   eraseVolume,
   plainVolume,
@@ -118,6 +119,14 @@ export class LocalVolumes implements VolumeStorage {
         if (serverAddress === undefined) return [Name, isShared, device];
         return [Name, isShared, device, serverAddress];
       });
+  }
+
+  async creators(): ReturnType<VolumeStorage['creators']> {
+    await this.#spares.recover();
+    return (await listVolumes(this.#engine, { driver: ['local'] })).flatMap((volume) => {
+      const creator = creatorOf(volume);
+      return creator && isVolumeName(volume.Name) ? [[volume.Name, creator] as const] : [];
+    });
   }
 
   /** Resolves with the space on the engine's disks. Its directories are cached for ten minutes, because querying them is expensive. */

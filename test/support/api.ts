@@ -159,6 +159,11 @@ const aRow: TreeRow = {
 export class FakeSwarm implements LocalSwarm {
   readonly locate = async () => [];
   readonly inventories = async () => new Map();
+  readonly stackNode = () => ({
+    creators: async () => new Map(),
+    inspect: async () => [],
+    builds: async () => ({ names: [] }),
+  });
   readonly volumeDevices = async () => [];
   readonly trafficMode = async () => undefined;
   readonly probeTunnel = async () => undefined;

@@ -1,4 +1,9 @@
-import type { CleanupRequest, ImageList, ImageNamesReply } from '../../../bus/image-bodies.ts';
+import type {
+  BuildsRequest,
+  CleanupRequest,
+  ImageList,
+  ImageNamesReply,
+} from '../../../bus/image-bodies.ts';
 import type {
   ImageOffer,
   ImageSource,
@@ -29,6 +34,8 @@ export interface ImageExchange {
   remove(image: string, keep: CleanupRequest['keep']): Promise<void>;
   /** Runs the image cleanup that the leader requests, and resolves with the IDs of the removed images. */
   cleanUp?(request: CleanupRequest): Promise<readonly string[]>;
+  /** Removes a stack's unused builds if the request says so, and resolves with the names of those that are left. */
+  stackBuilds?(request: BuildsRequest): Promise<readonly string[]>;
   /** Reports whether the name `image` refers to exactly the image `key` in the engine. */
   has(image: string, key: string): Promise<boolean>;
   /** Finds one of the pinned images in the engine, even if another build has taken its name; undefined if it has none. */

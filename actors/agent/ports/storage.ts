@@ -20,6 +20,8 @@ export interface VolumeStorage {
   list(): Promise<
     readonly (readonly [name: string, isShared: boolean, device?: string, addr?: string])[]
   >;
+  /** Lists the volumes that have an `Observation.creator`. */
+  creators(): Promise<readonly (readonly [name: string, creator: string])[]>;
   /** Returns the capacity and free space of the disk on which new volumes are created. */
   space(): Promise<EngineDisks>;
   /** Measures the node's disk usage, which may take long. */

@@ -46,6 +46,7 @@ import { ReleaseFetches } from './reconcile/release-fetches.ts';
 import { schedulerOf } from './reconcile/scheduler.ts';
 import { silentHostsOf } from './reconcile/silent-hosts.ts';
 import { soleWritersOf } from './reconcile/sole-writers.ts';
+import { StackCleanups } from './reconcile/stack-cleanups.ts';
 import { stoppedHostsOf } from './reconcile/stopped-hosts.ts';
 import { objectReconcilers } from './reconcile/table.ts';
 import { UpdateChecks } from './reconcile/update-checks.ts';
@@ -92,6 +93,7 @@ const storageReconcilers = (ports: RecoveryStatePorts): readonly ClusterReconcil
   jobBuildsOf(ports),
   new VolumeTransfers(ports),
   new VolumeVerifier(ports),
+  new StackCleanups(ports),
   recoveryJobsOf(ports),
   new RecoveryState(ports),
 ];

@@ -22,6 +22,7 @@ import * as recovery from './recovery.ts';
 import * as registry from './registry.ts';
 import * as release from './release.ts';
 import * as service from './service.ts';
+import * as stack from './stack.ts';
 import * as volume from './volume.ts';
 
 /** The modules whose exported commands are served. */
@@ -46,6 +47,7 @@ const modules: readonly object[] = [
   registry,
   release,
   service,
+  stack,
   volume,
   [createCommandFor, updateCommandFor, removeCommandFor, renewCommandFor].flatMap((of) => [
     of('secret'),

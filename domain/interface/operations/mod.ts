@@ -13,6 +13,7 @@ import { objectOperations } from './objects.ts';
 import { proxyOperations } from './proxy.ts';
 import { recoveryOperations } from './recovery.ts';
 import { releaseOperations } from './release.ts';
+import { stackOperations } from './stack.ts';
 import { volumeOperations } from './volume.ts';
 
 /** natswarm's operations, by the end of their subject (CONTRIBUTING.md#an-operation). */
@@ -21,6 +22,7 @@ export const operations = {
   ...jobOperations,
   ...releaseOperations,
   ...volumeOperations,
+  ...stackOperations,
   ...recoveryOperations,
   ...alertOperations,
   ...maintenanceOperations,

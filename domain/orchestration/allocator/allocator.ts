@@ -148,6 +148,7 @@ export class Allocator {
       case 'proxy':
       case 'alerting':
       case 'evidence':
+      case 'cleanup':
       case 'hostPaths':
       case 'release':
       case 'recovery':

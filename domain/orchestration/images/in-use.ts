@@ -1,3 +1,4 @@
+import type { Task } from '../../model/objects.ts';
 import type { ContainerSpec, ServiceSpec } from '../../model/spec.ts';
 import { isImageReference, shortImageName } from '../../spec/image.ts';
 import { retainedContents } from '../../store/lookups.ts';
@@ -15,7 +16,10 @@ export const imageOfService = ({ spec }: { readonly spec: ServiceSpec }): string
   imageIdentity(spec.TaskTemplate.ContainerSpec);
 
 /** Returns the container specs that services and tasks run, or would run after a rollback. */
-function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
+function containersIn(
+  view: Pick<View, 'list'>,
+  tasks: Iterable<Task> = view.list('task'),
+): readonly ContainerSpec[] {
   const templates = new Set([
     ...[...view.list('service')].flatMap(({ spec, previousSpec }) => [
       spec.TaskTemplate,
@@ -24,7 +28,7 @@ function containersIn(view: Pick<View, 'list'>): readonly ContainerSpec[] {
     ...retainedContents(view).flatMap(({ services }) =>
       services.map(({ spec }) => spec.TaskTemplate),
     ),
-    ...Array.from(view.list('task'), ({ spec }) => spec),
+    ...Array.from(tasks, ({ spec }) => spec),
   ]);
   return [...templates].flatMap((one) =>
     typeof one?.ContainerSpec?.Image === 'string' ? one.ContainerSpec : [],
@@ -42,9 +46,11 @@ export const imagesInUse = (view: Pick<View, 'list'>): ReadonlySet<string> =>
       .map(shortImageName),
   );
 
+type KeptImages = Record<'references' | 'keys', string[]>;
+
 /** Returns the images that a prune must keep: their references, and the keys of pinned local builds, which may have lost their names. */
-export function imagesToKeep(view: Pick<View, 'list'>): Record<'references' | 'keys', string[]> {
-  const containers = containersIn(view);
+export function imagesToKeep(view: Pick<View, 'list'>, tasks?: Iterable<Task>): KeptImages {
+  const containers = containersIn(view, tasks);
   return {
     references: [...new Set(containers.map(({ Image }) => Image))].filter(isImageReference),
     keys: [
@@ -52,3 +58,10 @@ export function imagesToKeep(view: Pick<View, 'list'>): Record<'references' | 'k
     ],
   };
 }
+
+/** Like `imagesToKeep`, but ignores the tasks of removed services, which stay in the state for as long as their node is down. */
+export const imagesOfPresentStacks = (view: View): KeptImages =>
+  imagesToKeep(
+    view,
+    [...view.list('task')].filter(({ serviceId }) => view.service(serviceId)),
+  );

@@ -69,6 +69,7 @@ function touchForChange(change: Applied, view: View, touch: Touch): void {
     case 'proxy':
     case 'alerting':
     case 'evidence':
+    case 'cleanup':
     case 'hostPaths':
     case 'release':
     case 'recovery':

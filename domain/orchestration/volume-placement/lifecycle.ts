@@ -32,6 +32,8 @@ import { continuationsOf } from './lost-homes.ts';
  * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
  *    in the spare. A failed transfer changes neither the home nor the target.
  *
+ * The removal of a whole stack is the only deletion outside these rules. It drops the record: see `domain/volumes/transfers/cleanup.ts`.
+ *
  * A copy's `users` are the slots (replicas, as `service.slot`) that belong to it. A home is `live` or `missing`. A leftover is:
  * - `found`: it exists on a node, but is not known to be related to the home. It may predate natswarm, or have never been used.
  * - `moved`: the source of a completed move.
@@ -270,7 +272,7 @@ const hasOtherData = (copy: VolumeCopy, { dataId = copy.dataId }: Observation): 
 
 /** Returns the copy with the reported facts. A `missing` copy is `live` again. */
 function observedCopy(copy: VolumeCopy, report: Observation, now: number): VolumeCopy {
-  const { size, dataId = copy.dataId, isEmpty, realPath, isOnNetwork } = report;
+  const { size, dataId = copy.dataId, creator, isEmpty, realPath, isOnNetwork } = report;
   const { bytes = -1 } = copy;
   const wasMeasured = bytes >= 0;
   const isResized = typeof size === 'number' && Math.abs(size - bytes) > bytes * sizeChangeMin;
@@ -280,6 +282,7 @@ function observedCopy(copy: VolumeCopy, report: Observation, now: number): Volum
   return {
     ...copy,
     dataId,
+    ...(report.dataId !== undefined && { creator }),
     ...(wasInspected && { realPath, isOnNetwork }),
     // A copy on which no task has started ceases to count as unused when another program writes to it.
     ...(isUnused(copy) && wasWritten && { firstTasks: undefined }),

@@ -1,3 +1,4 @@
+import type { Cleanup } from '../../model/cleanup.ts';
 import type { Client } from '../../model/client.ts';
 import type { Dependency } from '../../model/dependency.ts';
 import { nameKey, nodeNames } from '../../model/node-names.ts';
@@ -35,6 +36,11 @@ const dependencyKind = kindRow<Dependency>()({
  */
 export const table = {
   actor: actorKind,
+  /** The volumes and builds of a removed stack that a node still has to delete. */
+  cleanup: kindRow<Cleanup>()({
+    hasVersionOfSpec: false,
+    indexes: { node: ({ nodeId }) => nodeId },
+  }),
   client: kindRow<Client>()({
     hasVersionOfSpec: false,
     indexes: {

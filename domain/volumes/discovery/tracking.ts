@@ -14,6 +14,8 @@ import {
   keepsAnonymousAt,
   volumeLabels,
 } from '../../spec/labels/volume.ts';
+import { stackOf } from '../../spec/labels/stack.ts';
+import { levelOf, teamsLevel } from '../../store/format/levels.ts';
 import type { Change } from '../../store/changes.ts';
 import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
@@ -24,6 +26,7 @@ import {
   ownClaimsOf,
   sidecarsOf,
   slotNameOf,
+  stableName,
   tasksUsing,
   userNameOf,
   userSince,
@@ -31,6 +34,7 @@ import {
   volumePolicyOf,
 } from '../../orchestration/volume-placement/claims.ts';
 import { copiesIn, copyOn, newCopy } from '../../orchestration/volume-placement/copies.ts';
+import { isDirectory } from '../../orchestration/volume-placement/directories.ts';
 import { HomeDrafts } from '../../orchestration/volume-placement/drafts.ts';
 import {
   needsSurvey,
@@ -101,6 +105,7 @@ export function planHomes(view: View, tasks: readonly Task[], now: number): read
     } else if (backup === undefined) {
       const isNewestOfReplica = newest.get(userNameOf(view, task)) === task;
       if (isNewestOfReplica) recordHomes(view, homes, task);
+      if (isLiveOnNode(task)) recordStack(view, homes, task);
       if (hasStarted(task)) confirmHomes(view, homes, task, now);
     } else if (stopsUsers(task)) {
       const users = tasksUsing(view, backup.volume, task.nodeId);
@@ -169,6 +174,25 @@ function recordHomes(view: View, homes: HomeDrafts, task: Task): void {
   }
   if (isLiveOnNode(task) && isWanted(task.desired) && !task.displaced)
     for (const claim of ownClaimsOf(view, task)) homes.bind(claim, task.nodeId, task.id);
+}
+
+/** Records to which stack the task's volumes belong, or that more than that stack has used them. */
+function recordStack(view: View, homes: HomeDrafts, task: Task): void {
+  if (levelOf(view.cluster()) < teamsLevel) return;
+  const stack = stackOf(task.serviceLabels);
+  for (const { name } of ownClaimsOf(view, task)) {
+    const home = homes.get(name);
+    if (home === undefined || home.hasOtherUsers || isDirectory(name)) continue;
+    const mount = localMountsOf(task.spec).find(
+      ({ Source = '' }) => stableName(Source, task) === name,
+    );
+    // The mount of a named volume has its stack's label, unless the volume is external. An anonymous volume belongs to the task's stack.
+    const declaredBy = mount ? stackOf(mount.VolumeOptions?.Labels) : stack;
+    const isExternal = stack !== undefined && declaredBy !== stack;
+    const isOfOtherStack = home.stack !== undefined && declaredBy !== home.stack;
+    if (isExternal || isOfOtherStack) homes.set({ ...home, hasOtherUsers: true });
+    else if (declaredBy !== home.stack) homes.set({ ...home, stack: declaredBy });
+  }
 }
 
 /** Records that the task has started on its volumes, which proves that they exist. */

@@ -53,6 +53,7 @@ export function restoredState(view: View, restored: Restored): Objects {
 
     // These objects describe the lost nodes and what was on their disks (rule 1).
     node: [],
+    cleanup: [],
     // "Evidence" is a failed task whose container and logs were kept on its node.
     evidence: [],
     // These records tie replicas to the nodes with their bind-mounted files. No backup has those files, and the restore reports that.

@@ -88,6 +88,7 @@ export class AcknowledgedCheck {
         kind === 'proxy' ||
         kind === 'alerting' ||
         kind === 'evidence' ||
+        kind === 'cleanup' ||
         kind === 'hostPaths' ||
         kind === 'release' ||
         kind === 'recovery' ||

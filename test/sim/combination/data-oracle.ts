@@ -114,7 +114,20 @@ export class DataOracle {
         this.#violation ??= `${job.do} has erased ${name} on ${nodeId}, although ${why}`;
       });
     };
-    return { list, space, usage, measure, locate, classify, offer, mark, unmark, snapshots, run };
+    return {
+      list,
+      creators: disk.creators,
+      space,
+      usage,
+      measure,
+      locate,
+      classify,
+      offer,
+      mark,
+      unmark,
+      snapshots,
+      run,
+    };
   }
 
   /** Throws the first violation. The reconcilers would swallow it where it occurs. */

@@ -329,6 +329,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'proxy':
     case 'alerting':
     case 'evidence':
+    case 'cleanup':
     case 'hostPaths':
     case 'release':
     case 'recovery':

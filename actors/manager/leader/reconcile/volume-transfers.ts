@@ -7,6 +7,7 @@ import type {
   VolumeTransfer,
 } from '../../../../domain/model/volume-home.ts';
 import { compact } from '../../../../domain/common/compact.ts';
+import { transferCreator } from '../../../../domain/spec/labels/volume.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { homesOf } from '../../../../domain/store/homes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';
@@ -159,7 +160,7 @@ export class VolumeTransfers implements ClusterReconciler {
       return run({
         do: step,
         bytes,
-        labels: facts?.labels ?? {},
+        labels: facts?.labels ?? { [transferCreator]: source.kind },
         mayOverwrite,
         isMove,
         ...descriptionOf(view, transfer),

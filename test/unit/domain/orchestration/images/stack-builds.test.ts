@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { contentName } from '../../../../compose/translate/images.ts';
+import { contentName } from '../../../../../domain/orchestration/images/stack-builds.ts';
 
 const id = `sha256:f0e1d2c3b4a5${'0'.repeat(52)}`;
 
