@@ -218,6 +218,19 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     expect(await markOn(source, 'resent')).toBeUndefined();
   });
 
+  test('a volume that an exchange creates has the creator in its labels, and an existing one gets none', async () => {
+    const [, target] = nodes();
+    await target.write('by-user', '');
+    for (const volume of ['by-stack', 'by-user']) {
+      const transfer = transferInto(target, volume);
+      await transfer.run({ ...prepareMove, labels: { 'com.docker.stack.namespace': 'shop' } });
+      await transfer.run({ do: 'activate' });
+    }
+    expect(await target.storage.creators()).toEqual([['by-stack', 'shop']]);
+    expect((await target.storage.measure('by-stack')).creator).toBe('shop');
+    expect(await target.storage.measure('by-user')).not.toHaveProperty('creator');
+  });
+
   test('existing data is not overwritten unasked', async () => {
     const [, target] = nodes();
     await target.write('taken', 'mine');

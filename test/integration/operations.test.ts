@@ -12,6 +12,7 @@ import {
   type HttpOperation,
   type OperationName,
 } from '../../domain/interface/operations/mod.ts';
+import { identitiesOf } from '../../domain/interface/operations/stack.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { letIn, Programs } from '../support/bus-clients.ts';
 import { loadImages, run, SLEEP, until } from '../support/engine.ts';
@@ -248,6 +249,35 @@ test('the SDK of the last release works with today’s manager', async () => {
   expect(await bus('service.get', { id: 'web' })).toMatchObject({
     Spec: { Labels: { by: version } },
   });
+});
+
+test('only administrators remove a stack, on the bus and over HTTP, and the SDK deletes the listed volume', async () => {
+  const label = 'com.docker.stack.namespace=pr';
+  const flags = `--detach --no-resolve-image --name=pr_db --label=${label} --stop-grace-period=0s --mount=src=pr_data,dst=/data,volume-label=${label}`;
+  await manager.daemon.mustDocker('service', 'create', ...flags.split(' '), SLEEP);
+  const dryRun = { id: 'pr', volumes: true, dryRun: true };
+  await until(async () => (await bus('stack.remove', dryRun)).Copies.length > 0, 10_000, 'pr_data');
+  expect(await http('stack.remove', dryRun)).toMatchObject({
+    Removed: [{ Kind: 'service', Name: 'pr_db' }],
+    Copies: [{ Name: 'pr_data' }],
+  });
+  const developer = await programs.letIn('developer', 'read', 'services');
+  await expect(developer.stack('pr').remove()).rejects.toMatchObject({ code: 'PermissionDenied' });
+  for (const request of [{ volumes: true }, { volume: true }, { copies: [{ name: 'pr_data' }] }])
+    await expect(admin.request('stack.remove', { id: 'pr', ...request })).rejects.toMatchObject({
+      code: 'InvalidArgument',
+    });
+
+  const stack = admin.stack('pr');
+  const plan = await stack.planRemoval({ volumes: true });
+  const copies = identitiesOf(await stack.remove({ volumes: true, plan }));
+  await until(async () => (await stack.cleanup()).length === 0, 20_000, 'the cleanup');
+  const foreign = { name: '../..', node: 'nowhere', dataId: 'x' };
+  for (const call of [bus, http] as Call<'stack.cleanup'>[])
+    expect(await call('stack.cleanup', { id: 'pr', copies: [...copies, foreign] })).toEqual({
+      Pending: [],
+      Copies: ['deleted', 'unknown'],
+    });
 });
 
 test('the other responses match their schemas', async () => {

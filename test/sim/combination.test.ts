@@ -13,6 +13,7 @@ import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { ImageDatabase } from './combination/image-database.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
+import { Previews } from './combination/previews.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
 import { ResizedServices } from './combination/resized-services.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -44,6 +45,7 @@ interface Extras {
   readonly crashLoops: CrashLoops | undefined;
   readonly resized: ResizedServices | undefined;
   readonly imageDatabase: ImageDatabase | undefined;
+  readonly previews: Previews | undefined;
 }
 
 async function disturb(
@@ -61,6 +63,7 @@ async function disturb(
     crashLoops,
     resized,
     imageDatabase,
+    previews,
   }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
@@ -84,6 +87,7 @@ async function disturb(
     await crashLoops?.step(history);
     await attempt(() => resized?.step(history));
     await attempt(() => imageDatabase?.step(history));
+    await attempt(() => previews?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -178,6 +182,9 @@ const hasResizedServices = (seed: number): boolean =>
 const hasImageDatabase = (seed: number): boolean =>
   seed % 3 === 1 && !hasFullNodes(seed) && !regressions.includes(seed);
 
+const hasPreviews = (seed: number): boolean =>
+  seed % 5 === 3 && !hasFullNodes(seed) && !regressions.includes(seed);
+
 const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
   seed % 8 === 1 && features.policy !== '' && !regressions.includes(seed);
 
@@ -221,6 +228,7 @@ test.each(
   const crashLoops = hasCrashLoops(seed) ? new CrashLoops(scenario, seed) : undefined;
   const resized = hasResizedServices(seed) ? new ResizedServices(scenario, seed) : undefined;
   const imageDatabase = hasImageDatabase(seed) ? new ImageDatabase(scenario, seed) : undefined;
+  const previews = hasPreviews(seed) ? new Previews(scenario, seed) : undefined;
   world.onApplied = (applied) => {
     checkEvidence({ applied, store: world.store });
     backupTests?.observe(applied);
@@ -238,9 +246,16 @@ test.each(
   const history: string[] = [];
   try {
     const extras = { jobs, wiretap, built, closedPort, database, fullNodes, imageDatabase };
-    await disturb(scenario, seed, history, { ...extras, backupTests, crashLoops, resized });
+    await disturb(scenario, seed, history, {
+      ...extras,
+      backupTests,
+      crashLoops,
+      resized,
+      previews,
+    });
     await recover(scenario);
     await imageDatabase?.conclude();
+    await previews?.conclude();
     crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();

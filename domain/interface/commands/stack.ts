@@ -23,6 +23,7 @@ import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
 import { repositoryLocation } from '../../spec/restic-settings.ts';
 import { patchOf } from '../../store/changes.ts';
 import { teamsLevel } from '../../store/format/levels.ts';
+import type { Home } from '../../store/homes.ts';
 import { hostOfNode } from '../../store/lookups.ts';
 import type { Context, View } from '../../store/view.ts';
 import {
@@ -104,12 +105,15 @@ export class StackRemoval {
       dryRun === true || identities.has(`${nodeId}/${name}/${dataId}`);
     return volumes.flatMap((volume) => {
       const { name, keepReason } = volume;
+      const home = view.get('home', name);
+      // A running transfer creates copies, and changes their identities.
+      if (home && (keepReason === undefined || keepReason === 'unverified'))
+        requireNoTransfer(home);
       const copies = volume.copies.filter(({ nodeId }) => view.node(nodeId));
       const Reason = keepReason ?? (copies.every(isListed) ? undefined : 'unlisted');
       if (Reason === undefined) return { ...volume, copies };
       this.#kept.push({ Kind: 'volume', Name: volumeDisplayName(name), Reason });
       // The specs that declare a volume as external are about to be deleted. A second removal must keep it too.
-      const home = view.get('home', name);
       if (home && Reason === 'external')
         this.draft.apply(putHome({ ...home, hasOtherUsers: true }));
       return [];
@@ -125,11 +129,6 @@ export class StackRemoval {
   #forgetVolumes(names: readonly string[]): void {
     const { draft } = this;
     for (const home of names.flatMap((name) => draft.view.get('home', name) ?? [])) {
-      if (home.transfer)
-        throw daemonFault(
-          'FailedPrecondition',
-          `the ${home.transfer.source.kind} of volume ${home.id} has not ended: wait for it, or run "natswarm volume cancel ${shellWord(home.id)}"`,
-        );
       if (home.verification?.request) draft.apply(...verificationEnded(draft.view, home));
       draft.apply({ op: 'delete', kind: 'home', id: home.id });
     }
@@ -184,6 +183,14 @@ export class StackRemoval {
       draft.apply(cleanupRequested(draft.view, cleanup));
     }
   }
+}
+
+function requireNoTransfer({ id, transfer }: Home): void {
+  if (transfer === undefined) return;
+  throw daemonFault(
+    'FailedPrecondition',
+    `the ${transfer.source.kind} of volume ${id} has not ended: wait for it, or run "natswarm volume cancel ${shellWord(id)}"`,
+  );
 }
 
 const copyView = (

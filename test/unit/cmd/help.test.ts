@@ -149,7 +149,7 @@ test('--context overrides the environment and conflicts with --host', () => {
 });
 
 test('docker commands, and no others, point to the docker CLI', () => {
-  for (const line of ['service ls', 'ps', 'swarm init'])
+  for (const line of ['service ls', 'ps', 'swarm init', 'stack ls', 'stack deploy'])
     expect(dockerHint(line.split(' '))).toContain(`docker -H unix:///run/natswarm.sock ${line}\n`);
   expect(commands.map(fullName).filter((name) => dockerHint(name.split(' ').slice(1)))).toEqual([]);
 });
