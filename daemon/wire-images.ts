@@ -122,14 +122,14 @@ export function nodeImages(
     };
     return followEvents(engine, { type: ['image'] }, announce, until);
   };
-  return Object.assign(images, {
-    serve,
-    watch,
-    close,
-    cleanUp: cleanup.removeOne.bind(cleanup),
-    stackBuilds: cleanup.stackBuilds.bind(cleanup),
-  });
+  return Object.assign(images, { serve, watch, close }, removalsOf(cleanup));
 }
+
+/** Returns the methods by which the leader has this node remove images. */
+const removalsOf = (cleanup: ImageCleanup): Pick<NodeImages, 'cleanUp' | 'stackBuilds'> => ({
+  cleanUp: (request) => cleanup.removeOne(request),
+  stackBuilds: (request) => cleanup.stackBuilds(request),
+});
 
 /** Deletes the leftover parts of images. A failure is only logged. */
 const sweepParts = (store: BlobStore, report: Report): Promise<unknown> =>

@@ -1,4 +1,5 @@
 import type { Manager } from '../actors/manager/manager.ts';
+import { StackNode } from '../actors/manager/remote/stacks.ts';
 import type { Deps } from '../api/call.ts';
 import type { PlacedEvent } from '../api/clients/event-feed.ts';
 import { EventFeed } from '../api/clients/event-feed.ts';
@@ -59,7 +60,7 @@ export function serveSimulatedClients(front: SimulatedFront): Unsubscribe {
   };
 }
 
-const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): LocalSwarm =>
+const swarmOf = ({ nodeId, manager, bus, taskLogs = unsupported }: SimulatedFront): LocalSwarm =>
   withUnimplemented<LocalSwarm>({
     local: () => ({
       state: 'active',
@@ -76,6 +77,7 @@ const swarmOf = ({ nodeId, manager, taskLogs = unsupported }: SimulatedFront): L
     leaderId: () => manager.leaderId(),
     leaderClockOffsetMs: () => manager.leaderClockOffsetMs(),
     realUse: () => manager.realUse,
+    stackNode: (id) => new StackNode(bus, id),
     // no node has directories
     locate: async () => [],
     // no path is blocked

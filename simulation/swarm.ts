@@ -5,7 +5,10 @@ import { StorageHandler } from '../actors/agent/storage-handler.ts';
 import { Manager } from '../actors/manager/manager.ts';
 import type { LogItem } from '../actors/manager/remote/log-items.ts';
 import type { LogReading } from '../actors/manager/remote/task-logs.ts';
+import type { BusMessage } from '../bus/ports.ts';
 import { subjects } from '../bus/subjects.ts';
+import { respond } from '../bus/wire-fault.ts';
+import { isRecord } from '../domain/common/same-data.ts';
 import { withIngress } from '../domain/orchestration/allocator/ingress.ts';
 import { errorText, Fault } from '../domain/common/errors.ts';
 import type { Client } from '../domain/model/client.ts';
@@ -163,11 +166,16 @@ export class SimulatedSwarm {
     const terms = { load: () => ({ generation: 0, epoch: 0 }), save: () => undefined };
     const executor = simulatedExecutor(engine);
     const ports = { clock: process.clock, scope: this.#end.signal };
+    // A release waits until the nodes have its images. A stack's removal waits until they have no builds of it.
+    const prefetcher = new Prefetcher({ ...ports, executor });
+    const handleImage = (message: BusMessage): Promise<void> =>
+      isRecord(message.body) && 'buildsOf' in message.body
+        ? respond(message.reply, async () => ({ names: [] }))
+        : prefetcher.handle(message);
     const handlers = [
       // A task with a pinned volume starts only after the nodes have reported that they lack the volume.
       ['storage', new StorageHandler({ ...ports, storage: undefined, terms })],
-      // a release waits until the nodes have its images
-      ['image', new Prefetcher({ ...ports, executor })],
+      ['image', { handle: handleImage }],
     ] as const;
     for (const [verb, handler] of handlers)
       runtime.bus.subscribe(subjects.node(id, verb), (message) =>

@@ -10,8 +10,8 @@ import { imagesOfPresentStacks } from '../../domain/orchestration/images/in-use.
 import { isVolumeName } from '../../domain/spec/labels/volume.ts';
 import { hostOfNode } from '../../domain/store/lookups.ts';
 import type { View } from '../../domain/store/view.ts';
-import { type CopyReport, StackVolumes } from '../../domain/volumes/discovery/stack-volumes.ts';
-import { cleanupObstacle, nodeObstacle } from '../../domain/volumes/transfers/cleanup.ts';
+import { type CopyReport, StackVolumes } from '../../domain/volumes/removal/stack-volumes.ts';
+import { cleanupObstacle, nodeObstacle } from '../../domain/volumes/removal/cleanup.ts';
 import { withoutIdempotencyKey } from '../call.ts';
 import type { LocalSwarm } from '../ports.ts';
 import type { Handlers } from './handler.ts';

@@ -5,7 +5,7 @@ import {
   isDirectory,
   volumeDisplayName,
 } from '../../domain/orchestration/volume-placement/directories.ts';
-import { creatorIn } from '../../domain/spec/labels/volume.ts';
+import { creatorIn } from '../../domain/orchestration/volume-placement/creator.ts';
 import { refusals } from '../../domain/volumes/transfers/erasure.ts';
 import { swarmLabels } from '../../engine/docker-config.ts';
 import { EngineReply, hasStatus } from '../../engine/docker-errors.ts';
@@ -99,9 +99,8 @@ type Expected = Pick<Extract<VolumeJob, { do: 'remove' }>, 'dataId' | 'mustBeUnc
 
 /**
  * Erases a copy of a volume. No other function erases copies; `domain/orchestration/volume-placement/lifecycle.ts` decides when to erase,
- * and `domain/volumes/transfers/cleanup.ts` after a stack's removal.
- * The stopped containers of past tasks that still refer to the volume are removed too. A tracked directory (a bind-mounted host path)
- * belongs to its user, so it is never erased, only forgotten.
+ * and `domain/volumes/removal/cleanup.ts` after a stack's removal. The stopped containers of past tasks that still refer to the volume are
+ * removed too. A tracked directory (a bind-mounted host path) belongs to its user, so it is never erased, only forgotten.
  */
 export async function eraseVolume(
   engine: EngineClient,

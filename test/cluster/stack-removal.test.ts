@@ -124,7 +124,7 @@ test('previews leave no trace: seeded, backed up, moved, rebuilt, global, or alr
   for (const stack of ['shop-pr2', 'shop-pr3'])
     expect(await remove(stack)).toContain(`Stack ${stack} was removed with its data.`);
   expect(await traces()).toEqual(before);
-  expect(readdirSync(`${hosts.dir}/backups`).sort()).toEqual(['shop_data', 'shop_pr1_data']);
+  expect(readdirSync(`${hosts.dir}/backups/shop_pr1_data/snapshots`)).toHaveLength(1);
   expect(said(await natswarm('doctor'))).not.toMatch(/pr\d/);
   expect(await remove('shop_pr1')).toBe('Nothing found in stack shop_pr1.');
 });
@@ -236,7 +236,9 @@ test('a node that is down cleans up when it returns, except a volume that is mou
   await worker.boot();
   await worker.startDaemon();
   const leftovers = async (): Promise<readonly string[]> =>
-    [...(await volumesOn(worker)), ...(await imagesOn(worker))].filter((one) => /^gone/.test(one));
+    [...(await volumesOn(worker)), ...(await imagesOn(worker))].filter((one) =>
+      one.startsWith('gone'),
+    );
   await until(async () => (await leftovers()).length === 0, 60_000, 'the cleanup');
   const pending = (): Promise<{ body: unknown }> =>
     manager.daemon.api('POST', '/natswarm/stacks/back/cleanup', {});

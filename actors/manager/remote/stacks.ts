@@ -4,11 +4,11 @@ import { type BuildsRequest, buildsFrom, type StackBuilds } from '../../../bus/i
 import { subjects } from '../../../bus/subjects.ts';
 import { compact } from '../../../domain/common/compact.ts';
 import { Fault } from '../../../domain/common/errors.ts';
-import type { CopyReport } from '../../../domain/volumes/discovery/stack-volumes.ts';
+import type { CopyReport } from '../../../domain/volumes/removal/stack-volumes.ts';
 import { requestStorage, type StorageBus } from './storage.ts';
 
-/** A node may inspect each of its images, or remove a large one, ms. */
-const buildsTimeoutMs = 60_000;
+/** A node may have to inspect each of its images, or to remove a large one, ms. */
+const buildsTimeoutMs = { list: 20_000, remove: 60_000 } as const;
 /** A node with thousands of volumes needs a while to list them, ms. */
 const volumesTimeoutMs = 10_000;
 
@@ -44,7 +44,8 @@ export class StackNode {
   /** Lists or removes a stack's builds. */
   async builds(request: BuildsRequest): Promise<StackBuilds> {
     const subject = subjects.node(this.#nodeId, 'image');
-    const reply = buildsFrom(await this.#bus.request(subject, request, buildsTimeoutMs));
+    const timeoutMs = buildsTimeoutMs[request.removeOlderThanMs === undefined ? 'list' : 'remove'];
+    const reply = buildsFrom(await this.#bus.request(subject, request, timeoutMs));
     if (reply === undefined) throw new Fault('Unavailable', 'the node could not list its builds');
     return reply;
   }

@@ -1,7 +1,7 @@
 /*
  * Removes a stack in one transaction. Without `volumes`, it removes what `docker stack rm` removes. With it, it also drops the records,
  * backup jobs and releases that only this stack had, and orders the nodes to delete its volumes and builds.
- * `domain/volumes/discovery/stack-volumes.ts` selects the volumes, and `domain/volumes/transfers/cleanup.ts` has the nodes' part.
+ * `domain/volumes/removal/stack-volumes.ts` selects the volumes, and `domain/volumes/removal/cleanup.ts` has the nodes' part.
  */
 import * as v from 'valibot';
 import { compact } from '../../common/compact.ts';
@@ -31,9 +31,9 @@ import {
   type KnownCopy,
   type StackVolume,
   StackVolumes,
-} from '../../volumes/discovery/stack-volumes.ts';
+} from '../../volumes/removal/stack-volumes.ts';
 import { verificationEnded } from '../../volumes/recovery/verification.ts';
-import { cleanupRequested } from '../../volumes/transfers/cleanup.ts';
+import { cleanupRequested } from '../../volumes/removal/cleanup.ts';
 import type { RequestOf, ResponseOf } from '../operations/mod.ts';
 import { stackOperations } from '../operations/stack.ts';
 import { type Command, command } from './command.ts';

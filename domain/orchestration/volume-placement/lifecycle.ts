@@ -32,7 +32,7 @@ import { continuationsOf } from './lost-homes.ts';
  * 5. Incoming data is written to a spare volume, and exchanged with the target when it is complete. The files that it displaces stay
  *    in the spare. A failed transfer changes neither the home nor the target.
  *
- * The removal of a whole stack is the only deletion outside these rules. It drops the record: see `domain/volumes/transfers/cleanup.ts`.
+ * The removal of a whole stack is the only deletion outside these rules. It drops the record: see `domain/volumes/removal/cleanup.ts`.
  *
  * A copy's `users` are the slots (replicas, as `service.slot`) that belong to it. A home is `live` or `missing`. A leftover is:
  * - `found`: it exists on a node, but is not known to be related to the home. It may predate natswarm, or have never been used.

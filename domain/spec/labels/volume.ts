@@ -4,7 +4,6 @@ import type { Labels } from '../../model/spec.ts';
 import { dataKindOf } from '../data-paths.ts';
 import { invalid } from '../faults.ts';
 import { itemsOf, wordOf } from './read.ts';
-import { stackOf } from './stack.ts';
 
 /** How tasks follow their local volumes (docs/volumes.md). */
 
@@ -72,16 +71,6 @@ export const isVolumeName = (name: string): boolean => /^[a-zA-Z0-9][\w.-]{0,254
 
 /** Reports whether the text is a valid ID of a volume's data (`Observation.dataId`). */
 export const isDataId = (text: string): boolean => /^[a-z0-9]{1,32}$/.test(text);
-
-/**
- * The label of a Docker volume that a restore or an import has created, and the name of that creator. No stack has this name. The label
- * stays with the volume when it is moved.
- */
-export const transferCreator = 'natswarm.transfer';
-
-/** Returns who has created a Docker volume with these labels: a stack, `transferCreator`, or undefined for anybody else. */
-export const creatorIn = (labels: Labels | undefined): string | undefined =>
-  stackOf(labels) ?? (labels?.[transferCreator] === undefined ? undefined : transferCreator);
 
 /** Reports whether a volume with this driver and these options keeps its data on the node's own disks. */
 export const isNodeLocal = (

@@ -187,7 +187,7 @@ function recordStack(view: View, homes: HomeDrafts, task: Task): void {
       ({ Source = '' }) => stableName(Source, task) === name,
     );
     // The mount of a named volume has its stack's label, unless the volume is external. An anonymous volume belongs to the task's stack.
-    const declaredBy = mount ? stackOf(mount.VolumeOptions?.Labels) : stack;
+    const declaredBy = mount && !home.anonymousOf ? stackOf(mount.VolumeOptions?.Labels) : stack;
     const isExternal = stack !== undefined && declaredBy !== stack;
     const isOfOtherStack = home.stack !== undefined && declaredBy !== home.stack;
     if (isExternal || isOfOtherStack) homes.set({ ...home, hasOtherUsers: true });

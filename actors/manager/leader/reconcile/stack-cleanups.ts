@@ -4,13 +4,13 @@ import { limits } from '../../../../domain/common/limits.ts';
 import type { Cleanup, ListedCopy } from '../../../../domain/model/cleanup.ts';
 import { imagesOfPresentStacks } from '../../../../domain/orchestration/images/in-use.ts';
 import type { Applied } from '../../../../domain/store/changes.ts';
-import { wantedVolumes } from '../../../../domain/volumes/discovery/stack-volumes.ts';
+import { wantedVolumes } from '../../../../domain/volumes/removal/stack-volumes.ts';
 import {
   type CleanupProgress,
   cleanupAdvanced,
   cleanupObstacle,
   planCleanups,
-} from '../../../../domain/volumes/transfers/cleanup.ts';
+} from '../../../../domain/volumes/removal/cleanup.ts';
 import { StackNode } from '../../remote/stacks.ts';
 import { requestStorage } from '../../remote/storage.ts';
 import { mapInBatches } from '../../remote/trees.ts';
@@ -35,7 +35,7 @@ interface Needs {
   readonly keep: BuildsRequest['keep'];
 }
 
-/** Has nodes delete the volumes and builds of removed stacks, by the rules of `domain/volumes/transfers/cleanup.ts`. */
+/** Has nodes delete the volumes and builds of removed stacks, by the rules of `domain/volumes/removal/cleanup.ts`. */
 export class StackCleanups implements ClusterReconciler {
   readonly name = 'stack-cleanups';
   readonly #ports: StoragePorts;

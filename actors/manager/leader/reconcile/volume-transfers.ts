@@ -7,7 +7,7 @@ import type {
   VolumeTransfer,
 } from '../../../../domain/model/volume-home.ts';
 import { compact } from '../../../../domain/common/compact.ts';
-import { transferCreator } from '../../../../domain/spec/labels/volume.ts';
+import { transferCreator } from '../../../../domain/orchestration/volume-placement/creator.ts';
 import type { Applied, Change } from '../../../../domain/store/changes.ts';
 import { homesOf } from '../../../../domain/store/homes.ts';
 import { hostOfNode } from '../../../../domain/store/lookups.ts';

@@ -21,7 +21,7 @@ import { type Change, patchOf } from '../../store/changes.ts';
 import { levelOf, teamsLevel } from '../../store/format/levels.ts';
 import { hostOfNode, isNodeUp } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
-import { wantedVolumes } from '../discovery/stack-volumes.ts';
+import { wantedVolumes } from './stack-volumes.ts';
 
 /** Returns the change that adds a node's cleanup, or extends an unfinished one. Throws if the node has too many. */
 export function cleanupRequested(

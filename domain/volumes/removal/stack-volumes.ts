@@ -21,11 +21,12 @@ import {
   stableName,
 } from '../../orchestration/volume-placement/claims.ts';
 import { volumeOfCopy } from '../../orchestration/volume-placement/copies.ts';
+import { transferCreator } from '../../orchestration/volume-placement/creator.ts';
 import { directoryNamesOf, isDirectory } from '../../orchestration/volume-placement/directories.ts';
 import { mountsOf } from '../../orchestration/volume-placement/mounts.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { stackOf } from '../../spec/labels/stack.ts';
-import { isNodeLocal, isVolumeName, transferCreator } from '../../spec/labels/volume.ts';
+import { isNodeLocal, isVolumeName } from '../../spec/labels/volume.ts';
 import { templateDataOf } from '../../spec/template/data.ts';
 import { expandTemplate, isTemplate } from '../../spec/template/template.ts';
 import { levelOf, teamsLevel } from '../../store/format/levels.ts';
