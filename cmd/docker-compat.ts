@@ -49,7 +49,8 @@ function withRunSeparator(args: readonly string[]): readonly string[] {
 }
 
 const dockerCommands = [
-  /^(?:service|stack|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
+  /^stack (?!(?:rm|help|-h|--help) |$)(?:[a-z]+ )?/,
+  /^(?:service|network|container|context|compose|system|plugin) (?:[a-z]+ )?/,
   /^(?:ps|exec|inspect|info|images|build|pull|push|login|stats|cp) /,
   /^node (?:demote|inspect|list|ls|promote|ps|remove|rm|update) /,
   /^swarm (?:init|join|join-token|leave|update|ca|unlock|unlock-key) /,

@@ -28,6 +28,7 @@ import { addAlertCommands } from './alert/command.ts';
 import { addRecoveryCommands } from './recovery/command.ts';
 import { addRegistryCommands } from './commands/registry.ts';
 import { addRunCommand } from './run/command.ts';
+import { addStackCommands } from './stack/command.ts';
 import { addTopCommand } from './top/command.ts';
 import { addVolumeCommands } from './volume/command.ts';
 import { defaultHost } from '../client/host.ts';
@@ -48,6 +49,7 @@ export function addCommands(): void {
   addTreeCommand(program);
   addImageCommands(program);
   addVolumeCommands(program);
+  addStackCommands(program);
   addRecoveryCommands(program);
   addAlertCommands(program);
   addProxyCommands(program);

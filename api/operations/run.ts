@@ -21,6 +21,7 @@ import { releaseHandlers } from './release.ts';
 import { serviceHandlers } from './service.ts';
 import { serviceStatusHandlers } from './service-status.ts';
 import { shipHandlers } from './ship.ts';
+import { stackHandlers } from './stack.ts';
 import { volumeHandlers } from './volume.ts';
 
 /** The handlers of the operations. An operation without one is forwarded to the leader's command of the same name. */
@@ -35,6 +36,7 @@ export const handlers: Handlers = {
   ...releaseHandlers,
   ...shipHandlers,
   ...volumeHandlers,
+  ...stackHandlers,
   ...recoveryHandlers,
   ...alertHandlers,
   ...maintenanceHandlers,

@@ -12,9 +12,10 @@ import {
   type HttpOperation,
   type OperationName,
 } from '../../domain/interface/operations/mod.ts';
+import { identitiesOf } from '../../domain/interface/operations/stack.ts';
 import type { Swarm } from '../../sdk/mod.ts';
 import { letIn, Programs } from '../support/bus-clients.ts';
-import { loadImages, run, SLEEP, until } from '../support/engine.ts';
+import { loadImages, run, SLEEP, until, WEB_1, WEB_2 } from '../support/engine.ts';
 import { type OneManager, startManager } from '../support/one-manager.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { latestRelease } from '../support/releases.ts';
@@ -280,6 +281,99 @@ test('older permissions do not include runs', async () => {
   await expect(other.call('container.attend', { id, start: true })).rejects.toMatchObject(denied);
   await expect(other.call('container.remove', { id })).rejects.toMatchObject(denied);
   await bus('container.remove', { id });
+});
+
+test('only administrators remove a stack, on the bus and over HTTP, and the SDK deletes the listed volume', async () => {
+  const label = 'com.docker.stack.namespace=pr';
+  const flags = `--detach --no-resolve-image --name=pr_db --label=${label} --stop-grace-period=0s --mount=src=pr_data,dst=/data,volume-label=${label}`;
+  await manager.daemon.mustDocker('service', 'create', ...flags.split(' '), SLEEP);
+  const dryRun = { id: 'pr', volumes: true, dryRun: true };
+  await until(async () => (await bus('stack.remove', dryRun)).Copies.length > 0, 10_000, 'pr_data');
+  expect(await http('stack.remove', dryRun)).toMatchObject({
+    Removed: [{ Kind: 'service', Name: 'pr_db' }],
+    Copies: [{ Name: 'pr_data' }],
+  });
+  const developer = await programs.letIn('developer', 'read', 'services');
+  await expect(developer.stack('pr').remove()).rejects.toMatchObject({ code: 'PermissionDenied' });
+  for (const request of [{ volumes: true }, { volume: true }, { copies: [{ name: 'pr_data' }] }])
+    await expect(admin.request('stack.remove', { id: 'pr', ...request })).rejects.toMatchObject({
+      code: 'InvalidArgument',
+    });
+
+  const stack = admin.stack('pr');
+  const plan = await stack.planRemoval({ volumes: true });
+  const copies = identitiesOf(await stack.remove({ volumes: true, plan }));
+  await until(async () => (await stack.cleanup()).length === 0, 20_000, 'the cleanup');
+  const foreign = { name: '../..', node: 'nowhere', dataId: 'x' };
+  for (const call of [bus, http] as Call<'stack.cleanup'>[])
+    expect(await call('stack.cleanup', { id: 'pr', copies: [...copies, foreign] })).toEqual({
+      Pending: [],
+      Copies: ['deleted', 'unknown'],
+    });
+});
+
+test('a client with ship:shop promotes, restarts and rolls back, and reads only its stacks', async () => {
+  const deploy = (stack: string, Image: string): Promise<unknown> => {
+    const TaskTemplate = { ContainerSpec: { Image, Env: ['TOKEN=MARKER'], StopGracePeriod: 0 } };
+    const quick = { Monitor: 1e6 };
+    const Labels = { 'natswarm.ship': 'true', 'natswarm.client.allow': 'events:node' };
+    const spec = {
+      Name: `${stack}_app`,
+      Labels,
+      TaskTemplate,
+      UpdateConfig: quick,
+      RollbackConfig: quick,
+    };
+    return admin.stack(stack).deploy({ services: [{ spec }], commit: `of-${stack}` });
+  };
+  await Promise.all([deploy('shop', WEB_1), deploy('staging', WEB_2)]);
+  const key = await programs.letIn('key', 'ship:shop', 'view:staging');
+  const shop = key.stack('shop');
+  const events = admin.events({ types: ['natswarm.release.succeeded'] });
+  const event = events.next();
+  expect(await shop.ship({ from: 'staging' })).toMatchObject({ Images: { shop_app: WEB_2 } });
+  expect((await event).value?.data).toMatchObject({ author: 'client key', commit: 'of-staging' });
+  await events.return();
+  expect(await shop.restart()).toMatchObject({ Number: 2, Outcome: 'succeeded' });
+  expect(await shop.rollbackImages()).toMatchObject({ Images: { shop_app: WEB_1 } });
+  for (const status of [await shop.status(), await http('stack.status', { id: 'shop' })]) {
+    expect(status).toMatchObject({ Commit: 'of-shop', Current: 3 });
+    expect(JSON.stringify(status)).not.toContain('MARKER');
+  }
+  await key.call('service.logs', { id: 'staging_app' });
+
+  const { Releases: [ofStaging] = [] } = await bus('stack.status', { id: 'staging' });
+  const refused = [
+    ['PermissionDenied', 'stack.restart', { id: 'staging' }],
+    ['PermissionDenied', 'stack.status', { id: 'blog' }],
+    ['PermissionDenied', 'service.logs', { id: 'web' }],
+    ['PermissionDenied', 'service.get', { id: 'shop_app' }],
+    ['PermissionDenied', 'release.rollback', { id: 'shop' }],
+    ['NotFound', 'stack.status', { id: 'shop', release: ofStaging?.ID }],
+    ['InvalidArgument', 'stack.ship', { id: 'shop', images: [{ image: WEB_2 }], resolved: {} }],
+    ['InvalidArgument', 'stack.restart', { id: 'shop', replace: true }],
+  ] as const;
+  for (const [code, name, request] of refused)
+    await expect(key.request(name, request)).rejects.toMatchObject({ code });
+  await Promise.all(['shop', 'staging'].map((stack) => admin.stack(stack).remove()));
+}, 120_000);
+
+test('the route of SSH keys serves only keys, and only their operations', async () => {
+  const publicKey = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`;
+  const { ID } = await http('client.create-key', { name: 'ssh', allow: ['view:shop'], publicKey });
+  const send = async (id: string, body: object): Promise<number> =>
+    (await manager.daemon.api('POST', `/natswarm/keys/${id}`, body)).status;
+  const status = { operation: 'stack.status', request: { id: 'shop' } };
+  expect(await send(ID, status)).toBe(200);
+  for (const id of ['ssh', (await http('client.get', { id: 'admin' })).ID])
+    expect(await send(id, status)).toBe(403);
+  for (const operation of ['stack.restart', 'service.list', 'client.renew', '__proto__', undefined])
+    expect(await send(ID, { ...status, operation })).toBe(403);
+  await expect(http('client.certify', { id: ID, request: 'x' })).rejects.toThrow(
+    'has no certificate',
+  );
+  await http('client.remove', { id: ID });
+  expect(await send(ID, status)).toBe(403);
 });
 
 test('the other responses match their schemas', async () => {

@@ -14,6 +14,7 @@ import { FullNodes } from './combination/full-nodes.ts';
 import { Guarantees } from './combination/guarantees.ts';
 import { ImageDatabase } from './combination/image-database.ts';
 import { OneOffJobs } from './combination/one-off-jobs.ts';
+import { Previews } from './combination/previews.ts';
 import { ReplicatedDatabase } from './combination/replicated-database.ts';
 import { ResizedServices } from './combination/resized-services.ts';
 import { imageOf, Scenario } from './combination/scenario.ts';
@@ -48,6 +49,7 @@ interface Extras {
   readonly resized: ResizedServices | undefined;
   readonly imageDatabase: ImageDatabase | undefined;
   readonly key: ShippingKey | undefined;
+  readonly previews: Previews | undefined;
 }
 
 async function disturb(
@@ -67,6 +69,7 @@ async function disturb(
     resized,
     imageDatabase,
     key,
+    previews,
   }: Extras,
 ): Promise<void> {
   const { random, world, features } = scenario;
@@ -92,6 +95,7 @@ async function disturb(
     await crashLoops?.step(history);
     await attempt(() => resized?.step(history));
     await attempt(() => imageDatabase?.step(history));
+    await attempt(() => previews?.step(history));
     await attempt(() => wiretap?.step());
     if (jobs) history.push(...shutdowns.step());
     if (jobs && (seed + turn) % 10 === 0)
@@ -190,6 +194,9 @@ const hasResizedServices = (seed: number): boolean =>
 const hasImageDatabase = (seed: number): boolean =>
   seed % 3 === 1 && !hasFullNodes(seed) && !regressions.includes(seed);
 
+const hasPreviews = (seed: number): boolean =>
+  seed % 5 === 3 && !hasFullNodes(seed) && !regressions.includes(seed);
+
 const hasBackupTests = (seed: number, { features }: Scenario): boolean =>
   seed % 8 === 1 && features.policy !== '' && !regressions.includes(seed);
 
@@ -235,6 +242,7 @@ test.each(
   const resized = hasResizedServices(seed) ? new ResizedServices(scenario, seed) : undefined;
   const imageDatabase = hasImageDatabase(seed) ? new ImageDatabase(scenario, seed) : undefined;
   const key = hasShippingKey(seed) ? new ShippingKey(scenario, seed) : undefined;
+  const previews = hasPreviews(seed) ? new Previews(scenario, seed) : undefined;
   world.onApplied = (applied) => {
     key?.observe(applied);
     checkEvidence({ applied, store: world.store });
@@ -261,9 +269,11 @@ test.each(
       resized,
       commands,
       key,
+      previews,
     });
     await recover(scenario);
     await imageDatabase?.conclude();
+    await previews?.conclude();
     crashLoops?.conclude();
     fullNodes?.conclude();
     jobs?.conclude();

@@ -25,6 +25,7 @@ import * as registry from './registry.ts';
 import * as release from './release.ts';
 import * as service from './service.ts';
 import * as ship from './ship.ts';
+import * as stack from './stack.ts';
 import * as volume from './volume.ts';
 
 /** The modules whose exported commands are served. */
@@ -52,6 +53,7 @@ const modules: readonly object[] = [
   release,
   service,
   ship,
+  stack,
   volume,
   [createCommandFor, updateCommandFor, removeCommandFor, renewCommandFor].flatMap((of) => [
     of('secret'),

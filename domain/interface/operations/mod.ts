@@ -15,6 +15,7 @@ import { proxyOperations } from './proxy.ts';
 import { recoveryOperations } from './recovery.ts';
 import { releaseOperations } from './release.ts';
 import { shipOperations } from './ship.ts';
+import { stackOperations } from './stack.ts';
 import { volumeOperations } from './volume.ts';
 
 /** natswarm's operations, by the end of their subject (CONTRIBUTING.md#an-operation). */
@@ -25,6 +26,7 @@ export const operations = {
   ...releaseOperations,
   ...shipOperations,
   ...volumeOperations,
+  ...stackOperations,
   ...recoveryOperations,
   ...alertOperations,
   ...maintenanceOperations,

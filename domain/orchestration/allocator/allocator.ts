@@ -149,6 +149,7 @@ export class Allocator {
       case 'access':
       case 'alerting':
       case 'evidence':
+      case 'cleanup':
       case 'hostPaths':
       case 'release':
       case 'recovery':

@@ -70,6 +70,7 @@ function touchForChange(change: Applied, view: View, touch: Touch): void {
     case 'access':
     case 'alerting':
     case 'evidence':
+    case 'cleanup':
     case 'hostPaths':
     case 'release':
     case 'recovery':

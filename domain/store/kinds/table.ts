@@ -1,4 +1,5 @@
 import type { Access } from '../../model/access.ts';
+import type { Cleanup } from '../../model/cleanup.ts';
 import type { Client } from '../../model/client.ts';
 import type { Dependency } from '../../model/dependency.ts';
 import { nameKey, nodeNames } from '../../model/node-names.ts';
@@ -37,6 +38,11 @@ const dependencyKind = kindRow<Dependency>()({
 export const table = {
   access: kindRow<Access>()({ hasVersionOfSpec: false, indexes: {} }),
   actor: actorKind,
+  /** The volumes and builds of a removed stack that a node still has to delete. */
+  cleanup: kindRow<Cleanup>()({
+    hasVersionOfSpec: false,
+    indexes: { node: ({ nodeId }) => nodeId },
+  }),
   client: kindRow<Client>()({
     hasVersionOfSpec: false,
     indexes: {

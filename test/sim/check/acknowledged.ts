@@ -89,6 +89,7 @@ export class AcknowledgedCheck {
         kind === 'access' ||
         kind === 'alerting' ||
         kind === 'evidence' ||
+        kind === 'cleanup' ||
         kind === 'hostPaths' ||
         kind === 'release' ||
         kind === 'recovery' ||

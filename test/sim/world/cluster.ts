@@ -330,6 +330,7 @@ function changeText({ kind, id, before, after }: Applied): string {
     case 'access':
     case 'alerting':
     case 'evidence':
+    case 'cleanup':
     case 'hostPaths':
     case 'release':
     case 'recovery':
