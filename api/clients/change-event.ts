@@ -14,6 +14,7 @@ import { isTerminal } from '../../domain/common/task-state.ts';
 import { copyOn } from '../../domain/orchestration/volume-placement/copies.ts';
 import { listed } from '../../domain/common/words.ts';
 import { changedFields } from './changed-fields.ts';
+import { isCopy } from '../../domain/model/service-copy.ts';
 
 /** Translates changes of the cluster state into the events that bus clients receive. */
 
@@ -140,6 +141,7 @@ function eventOfTask(task: Task, action: ActionOf<'task'>, before: Task | undefi
     slot,
     ...(nodeId !== '' && { node: nodeId }),
     ...(serviceLabels[scheduleLabel] !== undefined && { isScheduled: true }),
+    ...(isCopy(task) && { isCommand: true }),
     image: spec.ContainerSpec.Image,
     state: status.state,
     desiredState: desired,

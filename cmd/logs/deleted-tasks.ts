@@ -37,7 +37,8 @@ export class DeletedTasks {
   /** Processes one event whose action is in `lifeActions`. Callers pass the oldest first. */
   add({ type, time, data }: TaskEvent): void {
     const { id, state } = data;
-    if (this.#listed.has(id) || !this.#isSelected(data)) return;
+    // The output of a `natswarm run` goes to its client, so no log is missing.
+    if (data.isCommand || this.#listed.has(id) || !this.#isSelected(data)) return;
     if (type === 'natswarm.task.removed') this.#countRemoval(data);
     else if (state === 'starting')
       this.#ran.getOrInsertComputed(id, () => Date.parse(time) < this.#untilMs);

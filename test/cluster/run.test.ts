@@ -132,7 +132,8 @@ test('a run reaches its service, has none of its names, ports or health check, a
     code: 0,
     stderr: '',
   });
-  command.child.kill('SIGINT');
+  // Ctrl+C signals the whole process group.
+  process.kill(-Number(command.child.pid), 'SIGINT');
   expect(await command.ended).toBe(9);
 });
 

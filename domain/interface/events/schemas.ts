@@ -72,6 +72,7 @@ export const eventKinds = {
     previousState: takes(taskState, 'the state before this event'),
     node: takes(text, 'ID of its node'),
     hostname,
+    isCommand: takes(v.boolean(), 'it belongs to a `natswarm run`'),
     isScheduled: takes(v.boolean(), 'it belongs to a run of a scheduled job'),
     exitCode: takes(v.pipe(v.number(), v.integer()), 'exit code of its container'),
     error,

@@ -144,12 +144,15 @@ function verdictOfDeadline(builder: ServicePlanBuilder): Verdict | undefined {
 /** How long the task of a `natswarm run` may wait with an error, ms. Some errors, such as those after an election, pass by themselves. */
 const runWaitMs = 5_000;
 
-/** Returns the outcome of a `natswarm run` that gets no node or no address. Unlike a service, it does not wait for one. */
+/** Returns the outcome of a `natswarm run` that gets no node, address or image. Unlike a service, it does not wait for them. */
 function verdictOfWait(builder: ServicePlanBuilder): Verdict | undefined {
   const [task] = builder.service.attendance ? tasksOfRun(builder.view, builder.service) : [];
-  if (task === undefined || task.nodeId !== '' || !task.status.err) return undefined;
+  if (task === undefined) return undefined;
+  const { err, message, reason } = task.status;
+  const isStuck = (task.nodeId === '' && Boolean(err)) || reason === 'build-missing';
+  if (!isStuck) return undefined;
   const endsAt = task.meta.createdAt + runWaitMs;
-  if (builder.now >= endsAt) return { outcome: 'not-started', cause: task.status.err };
+  if (builder.now >= endsAt) return { outcome: 'not-started', cause: err ?? message };
   builder.wake(endsAt);
   return undefined;
 }

@@ -226,6 +226,14 @@ describe('the life of a run', () => {
     expect(world.tasks(id)).toHaveLength(1);
   });
 
+  test('it fails if no node has its locally built image', () => {
+    const world = withDb();
+    world.hasImage = () => false;
+    const { attend } = run(world, { attach: true });
+    world.run(5_000);
+    expect(attend()).toMatchObject({ Result: { Outcome: 'not-started' } });
+  });
+
   test('it is removed 30 s after the last renewal', () => {
     const world = withDb();
     const { id, attend } = run(world);
