@@ -126,7 +126,10 @@ test('previews leave no trace: seeded, backed up, moved, rebuilt, global, or alr
   expect(await traces()).toEqual(before);
   expect(readdirSync(`${hosts.dir}/backups/shop_pr1_data/snapshots`)).toHaveLength(1);
   expect(said(await natswarm('doctor'))).not.toMatch(/pr\d/);
-  expect(await remove('shop_pr1')).toBe('Nothing found in stack shop_pr1.');
+  expect(await natswarm('stack', 'rm', 'shop_pr1', '--volumes')).toMatchObject({
+    code: 0,
+    stdout: 'Nothing found in stack shop_pr1.\n',
+  });
 });
 
 test('directories, and external, adopted and shared volumes stay, as do images that others use or have tagged', async () => {
