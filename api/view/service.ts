@@ -1,3 +1,4 @@
+import { compact } from '../../domain/common/compact.ts';
 import { isUpdateActive } from '../../domain/model/convergence.ts';
 import { isJob, jobResultView, jobRunOf } from '../../domain/model/mode.ts';
 import type { Service, Task } from '../../domain/model/objects.ts';
@@ -38,8 +39,8 @@ export function taskSpecView(stored: TaskSpec): TaskSpecView {
   return runsPlugin(spec) ? other : { ...spec, ContainerSpec: containerView(ContainerSpec) };
 }
 
-const specView = ({ DeployedImage: _, ...spec }: ServiceSpec) => ({
-  ...spec,
+const specView = (spec: ServiceSpec) => ({
+  ...compact({ ...spec, DeployedImage: undefined }),
   TaskTemplate: {
     ...taskSpecView(spec.TaskTemplate),
     Runtime: spec.TaskTemplate.Runtime ?? 'container',
