@@ -56,7 +56,8 @@ export const clientHandlers: Handlers = {
   async 'client.create-key'({ swarm }, { name, allow, publicKey }, caller) {
     const spec = { Name: name, Allow: allow, PublicKey: publicKey };
     const made = await swarm.command('client.create', { spec, ...withoutIdempotencyKey(caller) });
-    return { ...responseOf(made), Reach: shipReachOf(await swarm.read(), allow) };
+    const { ID } = responseOf(made);
+    return { ID, Reach: shipReachOf(await swarm.read(), allow) };
   },
   async 'client.authorize'({ swarm }, { dryRun = false }) {
     const view = await swarm.read();

@@ -1,4 +1,5 @@
 /** Runs a key's `ship`, `rollback` or `restart`, and prints the release's progress. Its advice names only commands that a key has. */
+import type { Client } from '../../client/client.ts';
 import { StackApi } from '../../compose/stack-api.ts';
 import { Narrator } from '../../compose/submit/narrator.ts';
 import { printableLine } from '../../domain/common/printable.ts';
@@ -14,7 +15,6 @@ import {
   retryingCall,
   warn,
 } from '../release/follow.ts';
-import type { KeySession } from './session.ts';
 
 type ReleaseRequest = Extract<KeyRequest, { verb: 'ship' | 'rollback' | 'restart' }>;
 
@@ -23,10 +23,13 @@ const outageMs = 60_000;
 
 const logsAdvice = (service: string): string => `Run "logs ${shellWord(service)}" for details.`;
 
-/** Resolves with the closing line if the release succeeds, and otherwise rejects with its outcome. */
-export async function runRelease(session: KeySession, request: ReleaseRequest): Promise<string> {
+/**
+ * Resolves with the closing line if the release succeeds, and otherwise rejects with its outcome.
+ * @param key its `call` has only the key's permissions
+ */
+export async function runRelease(key: Pick<Client, 'host' | 'call'>, request: ReleaseRequest): Promise<string> {
   const { stack } = request;
-  const call = retryingCall({ call: session.call, stack }, outageMs);
+  const call = retryingCall({ call: key.call, stack }, outageMs);
   const { ID, Steps, Warnings = [] } = await begin(call, request);
   for (const line of Warnings) warn(printableLine(line));
   const narrator = new Narrator(printLine);
@@ -40,7 +43,7 @@ export async function runRelease(session: KeySession, request: ReleaseRequest): 
     }
     if (Failure && !Unapplied && !isReported) {
       warn(
-        `natswarm: ${await reportOf(new StackApi(session.client.host, stack), Failure, logsAdvice)}`,
+        `natswarm: ${await reportOf(new StackApi(key.host, stack), Failure, logsAdvice)}`,
       );
       isReported = true;
     }
@@ -61,7 +64,7 @@ export async function runRelease(session: KeySession, request: ReleaseRequest): 
 }
 
 function begin(
-  call: KeySession['call'],
+  call: Client['call'],
   request: ReleaseRequest,
 ): Promise<ResponseOf<'stack.ship'>> {
   const { stack: id, timeoutMs } = request;

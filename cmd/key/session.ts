@@ -26,7 +26,7 @@ import { statusText } from './status.ts';
 const unconfirmedMs = 15_000;
 
 /** A key, with the daemon's client. `call` has only the key's permissions. */
-export interface KeySession {
+interface KeySession {
   readonly name: string;
   readonly stacks: KeyStacks;
   readonly client: Client;
@@ -91,7 +91,7 @@ async function serve(session: KeySession, request: KeyRequest): Promise<string |
     case 'ship':
     case 'rollback':
     case 'restart':
-      return runRelease(session, request);
+      return runRelease({ host: session.client.host, call: session.call }, request);
   }
 }
 

@@ -19,6 +19,12 @@ import { historyOf } from './history.ts';
 
 type Image = NonNullable<ServiceSpec['DeployedImage']>;
 
+/** An image that a client ships. Without a `service`, it is for the marked services of its repository. */
+export interface ShippedImage {
+  readonly image: string;
+  readonly service?: string | undefined;
+}
+
 /** What a deploy does with shipped images. Without a choice, it replaces them only with images that the service has never had. */
 export const shippedChoices = ['keep', 'replace'] as const;
 export type ShippedChoice = (typeof shippedChoices)[number];

@@ -208,7 +208,7 @@ test('it is refused another stack, another repository, an unmarked service, and 
       'MARKER-name': {
         image: `${registry}/other:1`,
         command: ['sh', '-c', script],
-        labels: { 'natswarm.ship': 'true' },
+        deploy: { labels: { 'natswarm.ship': 'true' } },
       },
     },
   };

@@ -342,7 +342,7 @@ test('a client with ship:shop promotes, restarts and rolls back, and reads only 
   }
   await key.call('service.logs', { id: 'staging_app' });
 
-  const { Releases: [ofStaging] = [] } = await bus('stack.status', { id: 'staging' });
+  const [ofStaging] = (await bus('stack.status', { id: 'staging' })).Releases;
   const refused = [
     ['PermissionDenied', 'stack.restart', { id: 'staging' }],
     ['PermissionDenied', 'stack.status', { id: 'blog' }],

@@ -5,7 +5,7 @@
 import { durationIn } from '../../common/duration.ts';
 import { timestampIn } from '../../common/timestamp.ts';
 import { listed } from '../../common/words.ts';
-import type { ShippedImage } from '../commands/releases/ship-targets.ts';
+import type { ShippedImage } from '../../releases/shipped.ts';
 import type { KeyStacks } from './keys.ts';
 
 interface Release {

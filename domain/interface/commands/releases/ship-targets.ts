@@ -14,7 +14,7 @@ import type { Release } from '../../../model/release.ts';
 import type { ServiceSpec } from '../../../model/spec.ts';
 import { servicesOf } from '../../../releases/content.ts';
 import { namesakeIn } from '../../../releases/promotion.ts';
-import { hasSameImage, shipRepositoryOf } from '../../../releases/shipped.ts';
+import { hasSameImage, type ShippedImage, shipRepositoryOf } from '../../../releases/shipped.ts';
 import { invalid } from '../../../spec/faults.ts';
 import { isImageReference, repositoryOf } from '../../../spec/image.ts';
 import { jobBefore } from '../../../spec/labels/gate.ts';
@@ -24,12 +24,6 @@ import { isShippable } from '../../clients/host-access.ts';
 
 /** A service, and the spec from which it takes its new image. */
 export type ShipTarget = readonly [service: Service, source: ServiceSpec];
-
-/** An image that a client ships, to one service or by rule 3. */
-export interface ShippedImage {
-  readonly image: string;
-  readonly service?: string | undefined;
-}
 
 const denied = (text: string): Fault => daemonFault('PermissionDenied', text);
 
