@@ -223,7 +223,8 @@ export function volumeStorageContract(nodes: () => readonly [StorageNode, Storag
     await target.write('by-user', '');
     for (const volume of ['by-stack', 'by-user']) {
       const transfer = transferInto(target, volume);
-      await transfer.run({ ...prepareMove, labels: { 'com.docker.stack.namespace': 'shop' } });
+      const labels = { 'com.docker.stack.namespace': 'shop' };
+      await transfer.run({ ...prepareMove, labels, mayOverwrite: true });
       await transfer.run({ do: 'activate' });
     }
     expect(await target.storage.creators()).toEqual([['by-stack', 'shop']]);
