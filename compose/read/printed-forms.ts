@@ -37,6 +37,7 @@ export function deviceOf(device: ComposeDevice | string): ComposeDevice {
 }
 
 export interface ComposeBuild {
+  readonly labels?: Readonly<Record<string, string>>;
   readonly context?: string;
   readonly dockerfile?: string;
   readonly dockerfile_inline?: string;

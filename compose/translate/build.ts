@@ -8,7 +8,7 @@ import type { Client } from '../../client/client.ts';
 import type { DaemonHost } from '../../client/host.ts';
 import { withSpareConnections } from '../../client/spare-connections.ts';
 import { type ApiService, filtered } from '../../domain/model/docker-api.ts';
-import { contentName } from '../../domain/orchestration/images/stack-builds.ts';
+import { contentName, projectLabel } from '../../domain/orchestration/images/stack-builds.ts';
 import { shortImageName } from '../../domain/spec/image.ts';
 import { outcomeOf, startProcess } from '../../lib/process.ts';
 import { buildRounds, type BuildTarget, buildTargets } from './build-order.ts';
@@ -163,14 +163,15 @@ function servicesWithTemporaryTags(
 ): object {
   const entries = builtServices(project).map(([service, { build, image, platform }], i) => {
     const builderIndex = builders.indexOf(service);
+    const labels = { ...build?.labels, [projectLabel]: project.name };
     // A service outside `builders` is still built if another build uses it as an additional context. It gets only a temporary tag, so
     // that its real tags do not move.
     if (builderIndex < 0) {
       const temporaryTag = prefix + (builders.length + i);
-      return [service, { build: { ...build, tags: [] }, image: temporaryTag, platform }];
+      return [service, { build: { ...build, labels, tags: [] }, image: temporaryTag, platform }];
     }
     const tags = [...(build?.tags ?? []), prefix + builderIndex];
-    return [service, { build: { ...build, tags }, image, platform }];
+    return [service, { build: { ...build, labels, tags }, image, platform }];
   });
   return Object.fromEntries(entries);
 }

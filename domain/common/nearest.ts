@@ -28,11 +28,14 @@ export function nearest(
 }
 
 /** Suggests the word that was probably meant, to append to an error about an unknown one; '' if none is similar. */
-export function didYouMean(word: string, words: readonly string[]): string {
-  const near = nearest(word, words);
+export function didYouMean(word: string, words: readonly string[], maxEdits?: number): string {
+  const near = nearest(word, words, maxEdits);
   return near === undefined ? '' : `; did you mean ${near}?`;
 }
 
 /** Returns a suffix for an error about an unknown word: the word that was probably meant, or all valid words if none is similar. */
-export const suggestionOrChoices = (word: string, words: readonly string[]): string =>
-  didYouMean(word, words) || `; there are: ${words.join(', ')}`;
+export const suggestionOrChoices = (
+  word: string,
+  words: readonly string[],
+  maxEdits?: number,
+): string => didYouMean(word, words, maxEdits) || `; there are: ${words.join(', ')}`;

@@ -134,7 +134,7 @@ test('the CI guide’s first workflow builds, pushes and ships a commit', async 
     GITHUB_WORKSPACE: '/srv/shop',
   });
   expect(job).toEqual(ending('Ship', 0, 'Stack shop is running release 4.'));
-  expect(await must('natswarm run shop_web printenv VERSION')).toBe('pipeline');
+  expect(await must(`natswarm run shop_web sh -c 'echo $VERSION'`)).toBe('pipeline');
   expect(await must('natswarm audit --since 1h')).toMatch(/client shop-ci +stack\.ship/);
 });
 

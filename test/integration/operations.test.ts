@@ -312,7 +312,7 @@ test('only administrators remove a stack, on the bus and over HTTP, and the SDK 
     });
 });
 
-test('a client with ship:shop promotes, restarts and rolls back, and reads only its stacks', async () => {
+test('a client with ship:store promotes, restarts and rolls back, and reads only its stacks', async () => {
   const deploy = (stack: string, Image: string): Promise<unknown> => {
     const TaskTemplate = { ContainerSpec: { Image, Env: ['TOKEN=MARKER'], StopGracePeriod: 0 } };
     const quick = { Monitor: 1e6 };
@@ -326,18 +326,18 @@ test('a client with ship:shop promotes, restarts and rolls back, and reads only 
     };
     return admin.stack(stack).deploy({ services: [{ spec }], commit: `of-${stack}` });
   };
-  await Promise.all([deploy('shop', WEB_1), deploy('staging', WEB_2)]);
-  const key = await programs.letIn('key', 'ship:shop', 'view:staging');
-  const shop = key.stack('shop');
+  await Promise.all([deploy('store', WEB_1), deploy('staging', WEB_2)]);
+  const key = await programs.letIn('key', 'ship:store', 'view:staging');
+  const store = key.stack('store');
   const events = admin.events({ types: ['natswarm.release.succeeded'] });
   const event = events.next();
-  expect(await shop.ship({ from: 'staging' })).toMatchObject({ Images: { shop_app: WEB_2 } });
+  expect(await store.ship({ from: 'staging' })).toMatchObject({ Images: { store_app: WEB_2 } });
   expect((await event).value?.data).toMatchObject({ author: 'client key', commit: 'of-staging' });
   await events.return();
-  expect(await shop.restart()).toMatchObject({ Number: 2, Outcome: 'succeeded' });
-  expect(await shop.rollbackImages()).toMatchObject({ Images: { shop_app: WEB_1 } });
-  for (const status of [await shop.status(), await http('stack.status', { id: 'shop' })]) {
-    expect(status).toMatchObject({ Commit: 'of-shop', Current: 3 });
+  expect(await store.restart()).toMatchObject({ Number: 2, Outcome: 'succeeded' });
+  expect(await store.rollbackImages()).toMatchObject({ Images: { store_app: WEB_1 } });
+  for (const status of [await store.status(), await http('stack.status', { id: 'store' })]) {
+    expect(status).toMatchObject({ Commit: 'of-store', Current: 3 });
     expect(JSON.stringify(status)).not.toContain('MARKER');
   }
   await key.call('service.logs', { id: 'staging_app' });
@@ -347,15 +347,15 @@ test('a client with ship:shop promotes, restarts and rolls back, and reads only 
     ['PermissionDenied', 'stack.restart', { id: 'staging' }],
     ['PermissionDenied', 'stack.status', { id: 'blog' }],
     ['PermissionDenied', 'service.logs', { id: 'web' }],
-    ['PermissionDenied', 'service.get', { id: 'shop_app' }],
-    ['PermissionDenied', 'release.rollback', { id: 'shop' }],
-    ['NotFound', 'stack.status', { id: 'shop', release: ofStaging?.ID }],
-    ['InvalidArgument', 'stack.ship', { id: 'shop', images: [{ image: WEB_2 }], resolved: {} }],
-    ['InvalidArgument', 'stack.restart', { id: 'shop', replace: true }],
+    ['PermissionDenied', 'service.get', { id: 'store_app' }],
+    ['PermissionDenied', 'release.rollback', { id: 'store' }],
+    ['NotFound', 'stack.status', { id: 'store', release: ofStaging?.ID }],
+    ['InvalidArgument', 'stack.ship', { id: 'store', images: [{ image: WEB_2 }], resolved: {} }],
+    ['InvalidArgument', 'stack.restart', { id: 'store', replace: true }],
   ] as const;
   for (const [code, name, request] of refused)
     await expect(key.request(name, request)).rejects.toMatchObject({ code });
-  await Promise.all(['shop', 'staging'].map((stack) => admin.stack(stack).remove()));
+  await Promise.all(['store', 'staging'].map((stack) => admin.stack(stack).remove()));
 }, 120_000);
 
 test('the route of SSH keys serves only keys, and only their operations', async () => {

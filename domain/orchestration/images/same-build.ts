@@ -1,5 +1,6 @@
-import { sameData } from '../../common/same-data.ts';
+import { plainFields, sameData } from '../../common/same-data.ts';
 import type { InspectedImage } from './offer.ts';
+import { projectLabel } from './stack-builds.ts';
 
 type Variant = Pick<InspectedImage, 'Architecture' | 'Os' | 'RootFS' | 'Config'>;
 
@@ -7,7 +8,8 @@ const contentOf = ({ Architecture, Os, RootFS, Config }: Variant): unknown => [
   Architecture,
   Os,
   RootFS?.Layers,
-  Config,
+  // Earlier builds of the legacy builder lack this label, which is no reason to replace their tasks.
+  { ...Config, Labels: { ...plainFields(Config?.['Labels']), [projectLabel]: '' } },
 ];
 
 /**

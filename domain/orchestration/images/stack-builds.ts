@@ -1,12 +1,15 @@
 // The names of the images that `natswarm deploy` builds, and the rule by which `natswarm stack rm --volumes` recognises them:
 //
 // - The node has recorded the image as a deploy's build, or as one that another node has sent.
-// - Docker Compose has labelled the image with the stack's project name. The label alone is not enough: an image inherits it from its base,
+// - The image has a label with the stack's project name. The label alone is not enough: an image inherits it from its base,
 //   and `docker compose build` sets it too.
 // - The tags to remove are natswarm's own, and the one that Compose has set. Any other tag is a user's, and keeps the image.
 
 import type { Labels } from '../../model/spec.ts';
 import { type EngineImage, type ImageRecord, ownReferences, tagsOf } from './removable.ts';
+
+/** Docker Compose sets this label only with BuildKit, so a deploy sets it too. */
+export const projectLabel = 'com.docker.compose.project';
 
 export type ImageName = Readonly<Record<'repo' | 'tag', string>>;
 
@@ -39,7 +42,7 @@ export function buildReferences(
 ): readonly string[] {
   const own = records.filter(({ id }) => id === image.Id);
   const isBuild = own.some(({ origin }) => origin === 'swarm');
-  const isOfStack = image.Labels?.['com.docker.compose.project'] === composeName(stack);
+  const isOfStack = image.Labels?.[projectLabel] === composeName(stack);
   const isLater = own.some(({ at = '' }) => Date.parse(at) > before);
   if (!isBuild || !isOfStack || isLater) return [];
   const references = ownReferences(records, image);

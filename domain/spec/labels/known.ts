@@ -119,7 +119,12 @@ function refusalText(holder: Holder, name: string): string {
   const accepted = acceptedBy(holder);
   if (accepted.length === 0)
     return `unknown label ${name}: a ${holder} has none that begin with natswarm`;
-  return `unknown label ${name}${suggestionOrChoices(name, labelsOfSameRoute(name) ?? accepted)}`;
+  // All labels share their prefix, so a short name must not count as similar to every other short one.
+  const maxEdits = Math.min(
+    Math.ceil(name.length / 3),
+    Math.max(2, name.length - 'natswarm.'.length),
+  );
+  return `unknown label ${name}${suggestionOrChoices(name, labelsOfSameRoute(name) ?? accepted, maxEdits)}`;
 }
 
 /** Throws for unknown natswarm labels on a service or its containers. The labels in `before`, its present and previous specs, may stay. */

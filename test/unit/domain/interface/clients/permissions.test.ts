@@ -39,7 +39,7 @@ const questions = [...busOperations].flatMap(([operation, definition]) => {
 });
 
 const look =
-  /^((service|task|node|volume)\.(list|get)|service\.(status|health|wait)|proxy\.list|recovery\.status|alert\.list|node\.disks|encryption\.status|release\.(list|get|diff))$/;
+  /^((service|task|node|volume)\.(list|get)|service\.(status|health|wait)|proxy\.list|recovery\.status|alert\.list|node\.disks|encryption\.status|stack\.status|release\.(list|get|diff))$/;
 /** As released, plus `status` and the operations on jobs, which do little more than `get`, `create` and `remove`. No later change belongs to these permissions. */
 const onService =
   /^service\.(get|status|wait|run|dispatch|cancel|create|update|remove|patch|scale|load|rollback|logs)$/;

@@ -47,9 +47,11 @@ test.each<[readonly FreeSpaceLevel[], FreeSpaceLevel]>([
 test('without room only what adds to the state is refused, and says what to do', () => {
   const refused = Object.keys(commands).filter((name) => diskFullFault(name, 'none') !== undefined);
   expect(refused.sort()).toEqual([
+    'access.note',
     'actor.keep',
     'cluster.update',
     'config.create',
+    'container.run',
     'home.backup',
     'network.create',
     'node.join',
@@ -59,6 +61,7 @@ test('without room only what adds to the state is refused, and says what to do',
     'secret.create',
     'service.create',
     'service.update',
+    'stack.ship',
   ]);
   for (const name of Object.keys(commands)) {
     expect(diskFullFault(name, 'low')).toBeUndefined();

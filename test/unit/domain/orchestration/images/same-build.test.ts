@@ -16,6 +16,12 @@ test.each<[string, object, boolean]>([
   ['their architecture', { Architecture: 'arm64' }, false],
   ['a health check', { Config: { ...image.Config, Healthcheck: { Test: ['NONE'] } } }, false],
   ['a stop signal', { Config: { ...image.Config, StopSignal: 'SIGINT' } }, false],
+  ['a label', { Config: { ...image.Config, Labels: { a: 'b' } } }, false],
+  [
+    'the project’s label',
+    { Config: { ...image.Config, Labels: { 'com.docker.compose.project': 'a' } } },
+    true,
+  ],
   ['a volume', { Config: { ...image.Config, Volumes: { '/data': {} } } }, false],
 ])('builds that differ in %s, %j, are the same: %s', (_, change, isSame) => {
   expect(isSameBuild([image], [{ ...image, ...change }])).toBe(isSame);
