@@ -27,7 +27,10 @@ const logsAdvice = (service: string): string => `Run "logs ${shellWord(service)}
  * Resolves with the closing line if the release succeeds, and otherwise rejects with its outcome.
  * @param key its `call` has only the key's permissions
  */
-export async function runRelease(key: Pick<Client, 'host' | 'call'>, request: ReleaseRequest): Promise<string> {
+export async function runRelease(
+  key: Pick<Client, 'host' | 'call'>,
+  request: ReleaseRequest,
+): Promise<string> {
   const { stack } = request;
   const call = retryingCall({ call: key.call, stack }, outageMs);
   const { ID, Steps, Warnings = [] } = await begin(call, request);
@@ -42,9 +45,7 @@ export async function runRelease(key: Pick<Client, 'host' | 'call'>, request: Re
       steps = [];
     }
     if (Failure && !Unapplied && !isReported) {
-      warn(
-        `natswarm: ${await reportOf(new StackApi(key.host, stack), Failure, logsAdvice)}`,
-      );
+      warn(`natswarm: ${await reportOf(new StackApi(key.host, stack), Failure, logsAdvice)}`);
       isReported = true;
     }
     for (const step of Undone?.Steps.slice(undoneCount) ?? []) printLine(step);
@@ -63,10 +64,7 @@ export async function runRelease(key: Pick<Client, 'host' | 'call'>, request: Re
   return `Stack ${stack} is running release ${release.Number}${restored}.`;
 }
 
-function begin(
-  call: Client['call'],
-  request: ReleaseRequest,
-): Promise<ResponseOf<'stack.ship'>> {
+function begin(call: Client['call'], request: ReleaseRequest): Promise<ResponseOf<'stack.ship'>> {
   const { stack: id, timeoutMs } = request;
   const showQueue = queueNarrator(id);
   switch (request.verb) {

@@ -28,7 +28,10 @@ export const guideBlocks = (
 
 const collapsed = (text: string): string => text.replaceAll(/ +/g, ' ');
 const patternOf = (line: string): string =>
-  collapsed(line).split('…').map((part) => RegExp.escape(part)).join('.*');
+  collapsed(line)
+    .split('…')
+    .map((part) => RegExp.escape(part))
+    .join('.*');
 
 /** Runs the steps, each of which must succeed. Resolves with the output of the last one. */
 export async function followSteps(
