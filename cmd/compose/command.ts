@@ -10,6 +10,7 @@ import { pruneOption, resolveImageOption } from './options.ts';
 const waitMs = 600_000;
 
 function stackIn(text: string): string {
+  if (text === '') throw new InvalidArgumentError('the name of a stack must not be empty');
   if (!/\.ya?ml$/i.test(text)) return text;
   throw new InvalidArgumentError(
     `expected a stack name; to specify a Compose file, use --file ${shellWord(text)}`,
@@ -36,6 +37,7 @@ export function addDeployCommand(program: Command): void {
     .option(
       '--images-from <STACK>',
       'build nothing, and use the images of that stack’s last good release',
+      stackIn,
     )
     .addOption(
       new Option('--keep-shipped', 'keep the images that keys have shipped').conflicts(

@@ -56,9 +56,9 @@ export async function runRelease(
   const release = last as ReleaseView;
   for (const line of release.Warnings ?? []) warn(printableLine(line));
   if (release.Outcome !== 'succeeded')
-    throw new Error(failureLines(stack, release).map(printableLine).join('\n'));
+    throw new Error(failureLines(request, release).map(printableLine).join('\n'));
   const restored =
-    release.Restores === undefined || release.Restores === release.Number
+    release.Restores === undefined || Steps.length === 0
       ? ''
       : `, which restores the images of ${release.Restores}`;
   return `Stack ${stack} is running release ${release.Number}${restored}.`;
@@ -84,10 +84,10 @@ function begin(call: Client['call'], request: ReleaseRequest): Promise<ResponseO
   }
 }
 
-function failureLines(stack: string, release: ReleaseView): readonly string[] {
+function failureLines({ stack, verb }: ReleaseRequest, release: ReleaseView): readonly string[] {
   const { Number: number, Outcome, Unapplied, Failure, Undone } = release;
   if (Failure === undefined)
-    return [`release ${number} was ${Outcome}; run "status" to see what runs now`];
+    return [`the ${verb} was ${Outcome}; run "status" to see what runs now`];
   if (Unapplied)
     return [
       ...Failure.Services.map(({ Name, Text }) => `${Name} ${Failure.What}: ${Text}`),
@@ -98,9 +98,7 @@ function failureLines(stack: string, release: ReleaseView): readonly string[] {
     return [`${stack} was only partly rolled back:`, ...Undone.Errors.map((error) => `  ${error}`)];
   if (Failure.Excused)
     return [
-      `all changes were kept: the services that have failed already did so before release ${number}, and all others run`,
+      `all changes were kept: the services that have failed already did so before the ${verb}, and all others run`,
     ];
-  return [
-    `release ${number} has failed and was not rolled back; run "status" to see what runs now`,
-  ];
+  return [`the ${verb} has failed and was not rolled back; run "status" to see what runs now`];
 }

@@ -106,8 +106,10 @@ async function logTargetsOf(
   );
   return names.flatMap((name): readonly LogTarget[] => {
     if (stacks.view.includes(name)) return [{ stack: name }];
+    // A name without its stack refers to the stack that the key ships to, if it has one.
     const found = services.filter(
-      ({ stack, service }) => service === name || service === `${stack}_${name}`,
+      ({ stack, service }) =>
+        service === name || (service === `${stack}_${name}` && stack === (stacks.ship ?? stack)),
     );
     if (found.length > 0) return found;
     throw new Error(

@@ -7,7 +7,7 @@ import { poll, retry } from '../../client/wait.ts';
 import { errorText } from '../../domain/common/errors.ts';
 import { printableLine } from '../../domain/common/printable.ts';
 import { shellWord } from '../../domain/common/shell.ts';
-import { bytes } from '../../domain/common/words.ts';
+import { bytes, listed } from '../../domain/common/words.ts';
 import type { RequestOf, ResponseOf } from '../../domain/interface/operations/mod.ts';
 import { identitiesOf, isSettled } from '../../domain/interface/operations/stack.ts';
 import { columns } from '../../lib/columns.ts';
@@ -30,6 +30,10 @@ const keepTexts: Readonly<Record<Kept['Reason'], string>> = {
   external: 'it is external',
   shared: 'it is or was external, or mounted from outside the stack',
   adopted: 'the stack did not create it, or it has driver options',
+  untracked:
+    'the swarm has no record of who else has used it. If nobody needs it, run "docker volume rm" on its nodes',
+  unclaimed:
+    'no service of the stack has mounted it. If it was restored for this stack, run "docker volume rm" on the node that "natswarm volume ls" shows',
   unverified:
     'a node cannot identify its copy. Start or upgrade that node, and repeat this command',
   unlisted: 'its copies have changed since they were listed. Repeat this command',
@@ -171,6 +175,8 @@ function outcomeOf(id: string, removal: Removal, cleanup: Cleanup): Summary {
     !removal.Kept.some(isFailure) &&
     cleanup.Copies.every((state) => state === 'deleted' || state === 'pending');
   const isFinished = isComplete && cleanup.Pending.length === 0;
-  const last = isFinished ? [`Stack ${id} was removed with its data.`] : pendingLines(cleanup);
+  const kept = removal.Kept.flatMap(({ Kind, Name }) => (Kind === 'volume' ? Name : []));
+  const withData = kept.length === 0 ? ' with its data.' : `. Kept: ${listed(kept, kept.length)}.`;
+  const last = isFinished ? [`Stack ${id} was removed${withData}`] : pendingLines(cleanup);
   return { text: textOf([...copyLines, ...last]) || `Stack ${id} was removed.`, isComplete };
 }

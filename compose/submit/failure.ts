@@ -64,11 +64,12 @@ export async function failureReport(
   const unblocked = failingNames.filter((name) => !isBlocked(name, stack));
   // If all failing services are blocked, they all count as causes.
   const causes = unblocked.length > 0 ? unblocked : failingNames;
-  const details = causes.slice(0, shownMax.services).map((name) => detailLines(api, name, stack));
+  const culprits = [...new Set(causes.map((name) => failedJobOf(name, stack) ?? name))];
+  const details = culprits.slice(0, shownMax.services).map((name) => detailLines(api, name, stack));
   const waiting = failingNames.find(
     (name) => isBlocked(name, stack) && hasStartingDependency(name, stack),
   );
-  const [first = 'SERVICE'] = causes;
+  const [first = 'SERVICE'] = culprits;
   return [
     `${causes.join(', ')} ${outcome}:`,
     ...failing.map(([name, { text }]) => `  ${namedLine(name, text)}`),
@@ -84,6 +85,17 @@ const dockerAdvice = (service: string): string =>
 /** Returns the deployed service with this full name. Returns undefined for the name of a node, a site or the swarm. */
 const serviceNamed = (name: string, { services }: FailedStack): Service | undefined =>
   services.find(({ Spec }) => Spec.Name === name);
+
+/** Returns the name of the service's pre-update job if that has failed during the service's update, because its logs show the cause. */
+function failedJobOf(name: string, stack: FailedStack): string | undefined {
+  const { Spec, UpdateStatus } = serviceNamed(name, stack) ?? {};
+  const jobName = jobBefore(Spec?.Labels ?? {});
+  const job =
+    jobName && (serviceNamed(`${stack.name}_${jobName}`, stack) ?? serviceNamed(jobName, stack));
+  if (!job || UpdateStatus?.State === 'completed') return undefined;
+  const [latest] = tasksOfDeploy(job, stack.tasks);
+  return ['failed', 'rejected'].includes(latest?.Status.State ?? '') ? job.Spec.Name : undefined;
+}
 
 /** Reports whether a service is failing. The name may have the stack's prefix or not. */
 const isFailing = (name: string | undefined, stack: FailedStack): boolean =>

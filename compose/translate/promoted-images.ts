@@ -47,6 +47,11 @@ export async function withPromotedImages(
   printLine(
     `Using the images of ${listed(names, names.length)} from release ${release.Number} of ${from}${commit}`,
   );
+  const [newest = release] = Releases;
+  if (newest !== release)
+    printLine(
+      `Warning: the newer release ${newest.Number} of ${from} is not used; its outcome is ${newest.Outcome}`,
+    );
   return {
     project: { ...project, services: { ...project.services, ...Object.fromEntries(entries) } },
     imagesFrom: {

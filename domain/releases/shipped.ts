@@ -13,6 +13,7 @@ import { imageOfService } from '../orchestration/images/in-use.ts';
 import { imageInFile, imageOf, withImage } from '../orchestration/images/preserved-digest.ts';
 import { withImageOf } from '../orchestration/images/with-image.ts';
 import { repositoryOf, shortImageName } from '../spec/image.ts';
+import { shipMarkOf } from '../spec/labels/ship.ts';
 import { stackOf } from '../spec/labels/stack.ts';
 import type { View } from '../store/view.ts';
 import { historyOf } from './history.ts';
@@ -52,9 +53,37 @@ export const hasSameImage = (a: ServiceSpec, b: ServiceSpec): boolean =>
   imageOfService({ spec: a }) === imageOfService({ spec: b });
 
 /** Returns an updated spec that still counts as shipped if its image has not changed. Clients cannot send `DeployedImage` back. */
-export function withDeployedImageOf(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+function withDeployedImageOf(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { DeployedImage } = present;
   return DeployedImage && hasSameImage(spec, present) ? { ...spec, DeployedImage } : spec;
+}
+
+/** Returns the spec of a direct update. A hotfix from the same repository leaves the service shipped, because the files are still behind. */
+export function specAfterUpdate(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { DeployedImage } = present;
+  const isHotfix = DeployedImage && shipRepositoryOf(spec) === shipRepositoryOf(present);
+  return isHotfix ? { ...spec, DeployedImage } : withDeployedImageOf(present, spec);
+}
+
+/** Returns a line for each service that keeps a shipped image, and a warning for a marked one that runs their outdated image. */
+export function keptImageLines(
+  services: readonly { readonly spec: ServiceSpec }[],
+): readonly string[] {
+  const specs = services.map(({ spec }) => spec);
+  return specs.flatMap((spec) => {
+    const [name, deployed] = [nameOf(imageIn(spec)), nameOf(deployedImageOf(spec))];
+    if (spec.DeployedImage)
+      return name === deployed
+        ? []
+        : `${spec.Name} keeps the shipped image ${name} in place of ${deployed}`;
+    const sibling = specs.find(
+      (one) =>
+        one.DeployedImage && nameOf(one.DeployedImage) === name && nameOf(imageIn(one)) !== name,
+    );
+    if (!sibling || !shipMarkOf(spec.Labels)) return [];
+    const shipped = nameOf(imageIn(sibling));
+    return `Warning: ${spec.Name} runs ${name}, but ${sibling.Name} runs ${shipped}. Until they are equal, each ship must name its services, as in ${spec.Name}=${shipped}`;
+  });
 }
 
 /** Returns the spec that a deploy gives a service, which may run a shipped image. Throws if that would be a downgrade (rule 2). */
@@ -69,10 +98,11 @@ export function specAfterDeploy(
   const [wanted, running] = [imageIn(deployed), imageIn(present)];
   const isEarlier = (): boolean =>
     earlierImagesOf(view, present).some((one) => mayBeSameImage(one, wanted));
-  if (choice === 'replace' || isSameContent(wanted, running) || !isEarlier()) return deployed;
+  if (choice === 'replace' || isSameContent(wanted, running) || !isEarlier())
+    return withDeployedImageOf(present, deployed);
   throw daemonFault(
     'FailedPrecondition',
-    `the deploy would replace the shipped image ${nameOf(running)} with ${nameOf(wanted)}, which the service has had before. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,
+    `the deploy would replace the shipped image ${nameOf(running)} with ${nameOf(wanted)}, which an earlier release has named. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,
   );
 }
 

@@ -58,6 +58,8 @@ test('production gets staging’s build and its commit, whatever the checkout ha
 test.each([
   ['PROTECT=true natswarm deploy', 'stack shop is protected, so the command must name it'],
   ['natswarm deploy shop --images-from staging', 'drops the label natswarm.protect'],
+  ['natswarm deploy ""', 'the name of a stack must not be empty'],
+  ['natswarm stack rm "" --volumes --force', 'a name must not be empty'],
   ['docker stack rm shop', 'stack shop is protected'],
   ['natswarm stack rm shop --volumes --force', 'stack shop is protected'],
   [

@@ -116,8 +116,9 @@ describe('what is deleted', () => {
   test('untracked, templated and anonymous volumes and spares are found after the services are gone', async () => {
     world.imageVolumes = ({ serviceId }) => (serviceId === 'shop_db' ? ['/var/lib/mysql'] : []);
     world.send('secret.create', { spec: restic });
-    const cache = stackService('shop', [volumeMount('cache', 'shop')]);
-    disks.oracle.allowSplit('cache');
+    const cache = stackService('shop', [volumeMount('shop_cache', 'shop')]);
+    disks.oracle.allowSplit('shop_cache');
+    release('shop', cache);
     await deploy('shop_agent', { ...cache, Mode: { Global: {} } });
     const perSlot = stackService('shop', [volumeMount('queue-{{.Task.Slot}}', 'shop')]);
     await deploy('shop_queue', { ...perSlot, ...replicas(2) });
@@ -220,6 +221,48 @@ describe('what is kept', () => {
       expect([await removeShop(), onDisks()]).toEqual([['shop_data adopted'], ['shop_data']]);
     },
   );
+
+  test('a global service’s volume that became external survives repeated removals', async () => {
+    disks.oracle.allowSplit('shop_data');
+    await deploy('shop_agent', { ...stackService('shop', [data]), Mode: { Global: {} } });
+    world.update('shop_agent', stackService('shop', [volumeMount('shop_data')]));
+    expect(await removeShop()).toEqual(['shop_data external']);
+    expect(await removeShop()).toEqual(['shop_data untracked']);
+    expect(onDisks()).toHaveLength(3);
+  });
+
+  test('an untracked or restored volume with a name of its own stays, and a seed that was never mounted is named', async () => {
+    world.send('secret.create', { spec: restic });
+    await deploy('prod_db', stackService('prod', [volumeMount('prod_data', 'prod')]));
+    world.send('home.backup', { id: 'prod_data', secret: 'restic', method: 'live' });
+    await run();
+    for (const id of ['fixtures', 'shop_data'])
+      world.send('home.restore', { id, source: 'prod_data', node: 'n3' });
+    await run();
+    disks.oracle.allowSplit('uploads');
+    await deploy('shop_db', stackService('shop', [volumeMount('fixtures', 'shop')]));
+    await deploy('shop_agent', {
+      ...stackService('shop', [volumeMount('uploads', 'shop')]),
+      Mode: { Global: {} },
+    });
+    const before = onDisks();
+    expect(await removeShop()).toEqual([
+      'fixtures adopted',
+      'uploads untracked',
+      'shop_data unclaimed',
+    ]);
+    expect(onDisks()).toEqual(before);
+  });
+
+  test('no repository is named for a volume that was never backed up, but its secret stays', async () => {
+    world.send('secret.create', { spec: { ...restic, Labels } });
+    await deploy('shop_db', stackService('shop', [data]));
+    world.send('home.backup', { id: 'shop_data', secret: 'restic' });
+    expect(await remover.remove('shop')).toMatchObject({
+      Repositories: [],
+      Kept: [{ Name: 'restic' }],
+    });
+  });
 
   test('a directory and a volume with driver options stay', async () => {
     const DriverConfig = { Name: 'local', Options: { o: 'bind', device: '/srv/disk' } };

@@ -149,6 +149,7 @@ function shippedImageIn(word: string): ShippedImage {
   const at = word.indexOf('=');
   if (at < 0) return { image: word };
   const [service] = namesIn([word.slice(0, at)]);
+  if (word.endsWith('=')) throw new UsageError('expected an image after SERVICE=');
   return { service, image: word.slice(at + 1) };
 }
 

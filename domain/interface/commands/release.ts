@@ -26,6 +26,7 @@ import {
 } from '../../releases/history.ts';
 import { requireSameProject } from '../../releases/protection.ts';
 import { uncheckedTemplates } from '../../releases/likely-nodes.ts';
+import { keptImageLines } from '../../releases/shipped.ts';
 import { brokenServices } from '../../releases/standing.ts';
 import { patchOf } from '../../store/changes.ts';
 import type { Context, View } from '../../store/view.ts';
@@ -113,6 +114,7 @@ export const releaseSubmit: Command = command(
     const deployed = servicesOf(draft.view, stack).filter(({ spec }) => names.has(spec.Name));
     for (const service of deployed) refuseForeignVolumes(view, service);
     addServiceWarnings(view, draft, deployed, body.reports);
+    draft.warnings.push(...keptImageLines(deployed));
     const content = contentOf(draft.view, stack, pruned);
     for (const name of uncheckedTemplates(view, content, ctx.now))
       draft.warnings.push(

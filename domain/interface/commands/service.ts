@@ -41,7 +41,7 @@ import { protectLabel } from '../../spec/labels/protect.ts';
 import { checkBooleanLabel } from '../../spec/labels/read.ts';
 import { shipLabel } from '../../spec/labels/ship.ts';
 import { requireProtectionKept } from '../../releases/protection.ts';
-import { shippedChoices, specAfterDeploy, withDeployedImageOf } from '../../releases/shipped.ts';
+import { shippedChoices, specAfterDeploy, specAfterUpdate } from '../../releases/shipped.ts';
 import { teamsLevel } from '../../store/format/levels.ts';
 import { checkQuorumLabel } from '../../spec/labels/quorum.ts';
 import { checkScaleLabels, scaleRuleOf, takesPushedMetric } from '../../spec/labels/scale.ts';
@@ -373,10 +373,9 @@ export const serviceUpdateWith = (adjust: (spec: ServiceSpec) => ServiceSpec): C
  * the service's protection nor undo a ship by accident. Any other update names its change.
  */
 function guardedSpec(view: View, present: ServiceSpec, spec: ServiceSpec, body: Body): ServiceSpec {
-  const updated = withDeployedImageOf(present, spec);
-  if (!body.byRelease && !body.byStackDeploy) return updated;
+  if (!body.byRelease && !body.byStackDeploy) return specAfterUpdate(present, spec);
   if (!body.allowUnsafe) requireProtectionKept(present, spec);
-  return specAfterDeploy(view, present, updated, body.shipped);
+  return specAfterDeploy(view, present, spec, body.shipped);
 }
 
 /** Throws if the service may not get this spec. Returns the fields that record the proxy routes for which it has to wait. */

@@ -5,18 +5,19 @@
  */
 import * as v from 'valibot';
 import { compact } from '../../common/compact.ts';
-import { daemonFault } from '../../common/errors.ts';
+import { daemonFault, type Fault } from '../../common/errors.ts';
 import { isJob } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
-import type { ReleaseWork, UnchangedServices } from '../../model/release.ts';
+import type { Release, ReleaseWork, UnchangedServices } from '../../model/release.ts';
 import type { ServiceSpec } from '../../model/spec.ts';
 import { storedAuth, withAuth } from '../../orchestration/images/credentials.ts';
 import { isGated, updatedTo } from '../../orchestration/planners/gates.ts';
 import { withFields, withSpec } from '../../orchestration/planners/next-version.ts';
 import { sendersOf } from '../../orchestration/sessions/client-identity.ts';
-import { contentOf, servicesOf } from '../../releases/content.ts';
+import { contentOf, hasDrifted, servicesOf } from '../../releases/content.ts';
 import { unchangedIn } from '../../releases/excuses.ts';
-import { currentOf, fetchingOf, isGood, unfinishedOf } from '../../releases/history.ts';
+import { currentOf, fetchingOf, historyOf, isGood, unfinishedOf } from '../../releases/history.ts';
+import { inStates } from '../../releases/plan-release.ts';
 import { sourceReleaseOf } from '../../releases/promotion.ts';
 import { hasSameImage, withShippedImage } from '../../releases/shipped.ts';
 import { brokenServices } from '../../releases/standing.ts';
@@ -78,14 +79,20 @@ function authorized<Request extends ShipRequest>(
   return { ...request, clientId };
 }
 
-/** Returns the stack's unchanged services. A ship runs no other job, so it is not to blame for one that has failed earlier. */
+/**
+ * Returns the stack's unchanged services. Jobs, which a ship does not run, and services that have already failed count as having no
+ * working replica, so that they cannot roll a hotfix back.
+ */
 function unchangedBy(view: View, stack: string, { draft, changed }: Written): UnchangedServices {
-  const isKept = (name: string): boolean => !changed.some(({ spec }) => spec.Name === name);
-  const { countedAt, services } = unchangedIn(view, stack, [], draft.ctx.now);
-  const jobs = servicesOf(view, stack)
-    .filter(isJob)
-    .map(({ spec }) => ({ name: spec.Name, well: 0, wanted: 1 }));
-  return { countedAt, services: [...services, ...jobs].filter(({ name }) => isKept(name)) };
+  const { countedAt, services: counted } = unchangedIn(view, stack, [], draft.ctx.now);
+  const failed = inStates(brokenServices(view, stack, countedAt), 'failed').map(({ name }) => name);
+  const services = servicesOf(view, stack)
+    .filter((service) => !changed.includes(service))
+    .map(({ spec: { Name: name } }) => {
+      const count = failed.includes(name) ? undefined : counted.find((one) => one.name === name);
+      return count ?? { name, well: 0, wanted: 1 };
+    });
+  return { countedAt, services };
 }
 
 function beginShip(view: View, name: Name, request: ShipRequest, written: Written): Decision {
@@ -184,31 +191,49 @@ export const stackRollback: Command = command(
       if (open && !open.isShip) throw busyWith(open);
 
     const draft = new Draft(view, ctx);
-    // Scripts run `ship || rollback`. If that ship has changed nothing, the rollback must not undo the good release before it.
-    const ineffective = to === undefined && lastDeployWithoutEffect(view, stack, ctx.now);
-    const target = rollbackTargetOf(
-      draft,
-      stack,
-      ineffective ? currentOf(view, stack)?.number : to,
-    );
+    const stayReason = to === undefined ? reasonToStay(view, stack, ctx.now) : undefined;
+    const target = rollbackTargetOf(draft, stack, stayReason ? currentOf(view, stack)?.number : to);
     const restorable = restoredFrom(view, target);
-    const changing = ineffective ? [] : withoutUnchanged(restorable);
-    if (!ineffective && (to === undefined ? changing : restorable).length === 0)
-      throw daemonFault(
-        'FailedPrecondition',
-        `release ${target.number} has no other image that a key may restore; give another number`,
-      );
+    const changing = stayReason ? [] : withoutUnchanged(restorable);
+    if (!stayReason && (to === undefined ? changing : restorable).length === 0)
+      throw nothingToRestore(view, target);
     const { steps, refusals } = restoreImages(draft, changing);
     if (refusals[0]) throw refusals[0];
-    if (ineffective)
-      draft.warnings.push(`the last release has changed nothing, so ${stack} stays as it is`);
+    if (stayReason)
+      draft.warnings.push(
+        `${stayReason}, so ${stack} stays as it is; to go further back, give a number`,
+      );
     if (!isGood(target)) draft.warnings.push(`release ${target.number} has never succeeded`);
     const changed = changing.map(([service]) => service);
     const fields = compact({ restores: target.number, commit: target.commit });
-    const stored = { ...request, ignoreImages: Boolean(ineffective) };
+    const stored = { ...request, ignoreImages: stayReason !== undefined };
     return beginShip(view, 'stack.rollback', stored, { draft, steps, changed, fields });
   },
 );
+
+/**
+ * Returns why a rollback without a number changes nothing, or undefined if it goes back. Scripts run `ship || rollback`, and jobs are run
+ * again. Neither may undo a good release, or bring back the images that a rollback has just removed.
+ */
+function reasonToStay(view: View, stack: string, now: number): string | undefined {
+  if (lastDeployWithoutEffect(view, stack, now)) return 'the last release has changed nothing';
+  const current = currentOf(view, stack);
+  if (current?.restores === undefined || hasDrifted(current.content, contentOf(view, stack)))
+    return undefined;
+  return `release ${current.number} is a rollback already`;
+}
+
+/** Returns the refusal of a rollback that would change no image. It names the newest good release that has another one. */
+function nothingToRestore(view: View, { stack, number }: Release): Fault {
+  const other = historyOf(view, stack).findLast(
+    (one) => isGood(one) && withoutUnchanged(restoredFrom(view, one)).length > 0,
+  );
+  const advice = other ? `; the last one that has is release ${other.number}` : '';
+  return daemonFault(
+    'FailedPrecondition',
+    `release ${number} has no other image that a key may restore${advice}`,
+  );
+}
 
 /** Replaces the tasks of marked services by their update rules. It runs no job, not even a pre-update job. */
 export const stackRestart: Command = command(

@@ -69,9 +69,12 @@ export class StackRemoval {
     requireRemovableStack(view, request);
     this.draft = new Draft(view, ctx);
     this.#stack = request.id;
-    const allVolumes = request.volumes ? new StackVolumes(view, this.#stack).list(reports) : [];
+    const ofStack = request.volumes ? new StackVolumes(view, this.#stack) : undefined;
+    const allVolumes = ofStack?.list(reports) ?? [];
     const volumes = this.#deletableVolumes(allVolumes, request);
-    const repositories = allVolumes.flatMap(({ name }) => repositoriesOf(view, name));
+    for (const Name of ofStack?.unclaimed() ?? [])
+      if (!allVolumes.some(({ name }) => name === Name))
+        this.#kept.push({ Kind: 'volume', Name, Reason: 'unclaimed' });
     const releases = request.volumes ? releasesOf(view, this.#stack) : [];
 
     // Services and jobs go first, because secrets, configs and networks cannot be removed while they are in use.
@@ -79,7 +82,7 @@ export class StackRemoval {
       if (stackOf(service.spec.Labels) === this.#stack) this.#removeService('service', service);
     this.#forgetVolumes(volumes.map(({ name }) => name));
     for (const { id } of releases) this.draft.apply({ op: 'delete', kind: 'release', id });
-    for (const { Secret } of repositories) this.#keepSecret(Secret);
+    if (request.volumes) this.#keepRepositorySecrets();
     for (const kind of ['secret', 'config', 'network'] as const) this.#removeAll(kind);
     if (request.volumes) this.#requestCleanups(volumes);
 
@@ -88,9 +91,7 @@ export class StackRemoval {
       Copies: volumes.flatMap(({ copies }) => copies.map((copy) => copyView(view, copy))),
       Releases: releases.length,
       Kept: this.#kept,
-      Repositories: repositories.filter(({ Volume }) =>
-        volumes.some(({ name }) => name === Volume),
-      ),
+      Repositories: volumes.flatMap(({ name }) => repositoriesOf(view, name)),
     };
   }
 
@@ -142,13 +143,15 @@ export class StackRemoval {
     }
   }
 
-  /** Takes a secret that opens a remaining repository out of the stack, so that neither this nor a later removal deletes it. */
-  #keepSecret(name: string): void {
-    const secret = newestOf(this.draft.view, 'secret', name);
-    if (secret === undefined || stackOf(secret.spec.Labels) !== this.#stack) return;
-    const { [stackLabel]: _, ...Labels } = secret.spec.Labels;
-    this.draft.apply(patchOf('secret', secret.id, { spec: { ...secret.spec, Labels } }));
-    this.#kept.push({ Kind: 'secret', Name: secret.spec.Name, Reason: 'repository' });
+  /** Takes the secrets that open a backup repository out of the stack, because its backups remain and cannot be read without them. */
+  #keepRepositorySecrets(): void {
+    for (const { id, spec, replacedBy } of [...this.draft.view.list('secret')]) {
+      if (replacedBy || stackOf(spec.Labels) !== this.#stack) continue;
+      if (repositoryLocation(dataText(spec.Data)) === '') continue;
+      const { [stackLabel]: _, ...Labels } = spec.Labels;
+      this.draft.apply(patchOf('secret', id, { spec: { ...spec, Labels } }));
+      this.#kept.push({ Kind: 'secret', Name: spec.Name, Reason: 'repository' });
+    }
   }
 
   /** Removes the stack's objects of one kind. Like `docker stack rm`, it continues after an object that something else uses. */
@@ -207,13 +210,15 @@ const copyView = (
 
 /** Returns the repositories that have, or may have, backups of the volume: those of its jobs, and that of its last backup. */
 function repositoriesOf(view: View, Volume: string): Response['Repositories'] {
+  const home = view.get('home', Volume);
+  if (home && home.lastBackupAt === undefined) return [];
   const locationOf = (name: string): string =>
     repositoryLocation(dataText(newestOf(view, 'secret', name)?.spec.Data ?? ''));
   const ofJobs = backupJobsOf(view, Volume).map(
     ({ spec }) => backupPlanOf(spec.TaskTemplate)?.secret ?? '',
   );
   // The job of the last backup may be gone. Any secret with the same location may then open its repository.
-  const last = view.get('home', Volume)?.backup?.repository;
+  const last = home?.backup?.repository;
   const isCovered = !last || ofJobs.some((name) => locationOf(name) === last);
   const allNames = isCovered ? [] : [...view.list('secret')].map(({ spec }) => spec.Name);
   const ofLast = allNames.filter((name) => locationOf(name) === last);

@@ -1,4 +1,5 @@
 import { type Call, definitionOf, type HttpOperation, operations } from './mod.ts';
+import { invalid } from '../../spec/faults.ts';
 import { nameOn } from './request.ts';
 
 export interface HttpRequest {
@@ -10,7 +11,7 @@ export interface HttpRequest {
 /** Makes a typed client of the daemon's routes from a function that sends a request and parses its JSON. */
 export const callOver =
   (send: (request: HttpRequest) => Promise<unknown>): Call<HttpOperation> =>
-  (name, request) =>
+  async (name, request) =>
     send(httpRequestOf(name, request)) as Promise<never>;
 
 function httpRequestOf(name: HttpOperation, request: object): HttpRequest {
@@ -22,6 +23,8 @@ function httpRequestOf(name: HttpOperation, request: object): HttpRequest {
   const query = new URLSearchParams();
   for (const [field, value] of Object.entries(request) as [string, string | undefined][]) {
     if (value === undefined) continue;
+    // An empty part would change the path, as when a script's variable is not set.
+    if (value === '' && route.includes(`{${field}}`)) throw invalid('a name must not be empty');
     if (route.includes(`{${field}}`)) path = route.replace(`{${field}}`, encodeURIComponent(value));
     else if (field === wholeBody) body = Object(value) as typeof body;
     else if (body && !wholeBody) body[nameOn('http', definition, field)] = value;

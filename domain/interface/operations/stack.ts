@@ -61,6 +61,8 @@ export const stackOperations = {
             'external',
             'shared',
             'adopted',
+            'untracked',
+            'unclaimed',
             'unverified',
             'unlisted',
             'repository',

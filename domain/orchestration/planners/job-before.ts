@@ -1,9 +1,11 @@
 import { isJob, jobRunOf } from '../../model/mode.ts';
-import type { Service } from '../../model/objects.ts';
+import { isTerminal } from '../../common/task-state.ts';
+import type { Service, Task } from '../../model/objects.ts';
 import { jobStateOf } from '../scheduler/job-state.ts';
 import { jobBefore } from '../../spec/labels/gate.ts';
 import { scheduleOf } from '../../spec/labels/schedule.ts';
-import { resolveServiceName } from '../../store/lookups.ts';
+import { resolveServiceName, tasksOfRun } from '../../store/lookups.ts';
+import { specDifference } from './dirty.ts';
 import { isGated } from './gates.ts';
 import type { ServicePlanBuilder } from './service-plan-builder.ts';
 import { stopUpdate } from './update-failure.ts';
@@ -61,12 +63,18 @@ function isRunForUpdate({ service }: ServicePlanBuilder, job: Service): boolean 
   return begun !== undefined && (begun.id !== job.id || jobRunOf(job) >= begun.run);
 }
 
-/** Runs the job again, and records the run in the update. A run in progress may belong to the same deploy, so it is recorded instead. */
+/**
+ * Runs the job again, and records the run in the update. A run in progress may belong to the same deploy, so it is recorded instead.
+ * If that run has an earlier spec, such as the migration of a version that was rolled back, the new run begins after its end.
+ */
 function startJobRun(builder: ServicePlanBuilder, job: Service): void {
   const { service, now } = builder;
   const { updateProgress: progress } = service;
   if (progress === undefined) return;
   const isInProgress = jobRunOf(job) > 0 && jobStateOf(builder.view, job).state === 'working';
+  const isOutdated = (task: Task): boolean =>
+    !isTerminal(task.status.state) && specDifference(job, task).rest;
+  if (isInProgress && tasksOfRun(builder.view, job).some(isOutdated)) return;
   const run = isInProgress ? jobRunOf(job) : job.specVersion + 1;
   if (!isInProgress) {
     // Each new version of a job is a run. Scheduled jobs, and others with a `runVersion`, run only when that is advanced too.

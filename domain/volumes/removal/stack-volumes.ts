@@ -7,8 +7,10 @@
  * 3. Each copy was created for the stack: by the engine, which gave it the stack's label; by a restore or an import of a volume that
  *    the stack declares; or as an anonymous volume of one of the stack's services.
  * 4. Each copy has a known data ID, so that its node can refuse to delete other data under the same name.
+ * 5. If the swarm keeps no record of its users, as for a global service, the stack's services or releases still declare it.
  *
- * No rule reads a name's prefix, because `shop_pr1_data` may belong to the stack `shop` or `shop_pr1`.
+ * A name's prefix never selects a volume, because `shop_pr1_data` may belong to the stack `shop` or `shop_pr1`. But a name without the
+ * prefix suggests that others use the volume too, so such a volume is kept if it has no record, or if a restore or an import created it.
  */
 import { compareText } from '../../common/ids.ts';
 import type { Service, Task } from '../../model/objects.ts';
@@ -35,7 +37,8 @@ import { retainedContents } from '../../store/lookups.ts';
 import type { View } from '../../store/view.ts';
 
 /** Why a volume outlives its stack. `unverified`: a node has not reported who created its copy, or which data the copy has. */
-export type KeepReason = 'directory' | 'driver' | 'external' | 'shared' | 'adopted' | 'unverified';
+export type KeepReason =
+  'directory' | 'driver' | 'external' | 'shared' | 'adopted' | 'untracked' | 'unverified';
 
 /** A node's report on one Docker volume. */
 export interface CopyReport extends Pick<Observation, 'size' | 'dataId' | 'creator'> {
@@ -230,6 +233,8 @@ export class StackVolumes {
     if (mounts.some(isExternal)) return 'external';
     if (mounts.some(({ stack }) => stack !== this.#stack)) return 'shared';
     if (home?.hasOtherUsers || (home?.stack ?? this.#stack) !== this.#stack) return 'shared';
+    // Rule 5
+    if (home === undefined && !(this.#used.has(name) && this.#hasPrefix(name))) return 'untracked';
     // Rules 3 and 4. A copy on a removed node cannot be deleted, so it needs no identity.
     const isVerified = ({ nodeId, dataId, creator }: KnownCopy): boolean => {
       const node = this.#view.node(nodeId);
@@ -241,7 +246,27 @@ export class StackVolumes {
     if (!copies.every(isVerified)) return 'unverified';
     const isOwnCopy = (copy: KnownCopy): boolean =>
       copy.name !== name || isAnonymous || this.#isOwnCreator(name, copy.creator);
-    return copies.every(isOwnCopy) ? undefined : 'adopted';
+    const isImported = !isAnonymous && copies.some(({ creator }) => creator === transferCreator);
+    return copies.every(isOwnCopy) && (!isImported || this.#hasPrefix(name))
+      ? undefined
+      : 'adopted';
+  }
+
+  #hasPrefix(name: string): boolean {
+    return name.startsWith(`${this.#stack}_`);
+  }
+
+  /** Returns the volumes with the stack's prefix that no service has mounted, such as a seed whose first deploy has failed. */
+  unclaimed(): readonly string[] {
+    return [...this.#view.list('home')]
+      .filter(
+        (home) =>
+          this.#hasPrefix(home.id) && home.stack === undefined && !this.#mounts.has(home.id),
+      )
+      .filter(
+        (home) => homesOf(home).length > 0 && home.copies.every(({ users }) => users.length === 0),
+      )
+      .map(({ id }) => id);
   }
 
   #isOwnCreator(name: string, creator: string | undefined): boolean {

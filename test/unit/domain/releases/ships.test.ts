@@ -124,6 +124,33 @@ describe('ship', () => {
     expect(wait(false)).not.toHaveProperty('release');
   });
 
+  test('is not rolled back because of another service whose update has just failed', () => {
+    shop.deploy([web(), markedService('api', 'api:1')]);
+    shop.deploy([web('app:bad'), markedService('api', 'api:1')]);
+    shop.finish(shop.begin('restart', { names: ['web'] }));
+    expect(shop.ship('api:2').failure).toMatchObject({ isExcused: true });
+    expect(shop.image('api')).toBe('api:2');
+  });
+
+  test('runs its own migration, although that of a ship that was rolled back still runs', () => {
+    const onlyBeforeUpdates = (image: string) =>
+      markedService('migrate', image, { 'natswarm.schedule': 'never' }, {}, asJob);
+    shop.deploy([web('app:1', afterMigration), onlyBeforeUpdates('app:1')]);
+    const usual = shop.world.fate;
+    shop.world.fate = (task) =>
+      task.serviceName === 'shop_migrate' && task.spec.ContainerSpec.Image.includes(':slow')
+        ? { runsMs: 40_000, ends: 'complete' }
+        : usual(task);
+    shop.beginShip('app:slow');
+    for (const _ of range(0, 5)) shop.step();
+    shop.finish(shop.begin('rollback'));
+    expect(shop.ship('app:2').outcome).toBe('succeeded');
+    const runs = [...shop.store.tasksOfService(shop.service('migrate').id)];
+    expect(runs.map(({ spec, status }) => [spec.ContainerSpec.Image, status.state])).toContainEqual(
+      [pinned('app:2'), 'complete'],
+    );
+  });
+
   test('--from takes the namesake’s image with its builds, and records that commit', () => {
     shop.deploy([web(), db()], { commit: 'aaa' });
     const images = [
@@ -218,6 +245,22 @@ describe('rollback', () => {
       expect(() => shop.begin('rollback', { to })).toThrow(
         'release 1 has no other image that a key may restore',
       );
+  });
+
+  test('a second one does not bring the bad image back, unless it has its number', () => {
+    shop.deploy([web()]);
+    shop.ship('app:2');
+    for (const _ of range(0, 2)) shop.finish(shop.begin('rollback'));
+    expect([shop.image('web'), shop.history().length]).toEqual(['app:1', 3]);
+    shop.finish(shop.begin('rollback', { to: 2 }));
+    expect(shop.image('web')).toBe('app:2');
+  });
+
+  test('after a deploy that changed no image names the release that has another one', () => {
+    shop.deploy([web()]);
+    shop.ship('app:2');
+    shop.deploy([web('app:1', {}, { Env: ['A=1'] })], { shipped: 'keep' });
+    expect(() => shop.begin('rollback')).toThrow('the last one that has is release 1');
   });
 
   test('does not wait for canaries', () => {
@@ -326,6 +369,23 @@ describe('a deploy after a ship', () => {
   test('is still refused after the service was scaled', () => {
     shop.world.request(shop.service('web').id, { Mode: { Replicated: { Replicas: 2 } } });
     expect(() => shop.submit([web()])).toThrow('--keep-shipped');
+  });
+
+  test('is still refused after an administrator’s hotfix', () => {
+    shop.world.request(shop.service('web').id, { image: pinned('app:5') });
+    expect(() => shop.submit([web()])).toThrow('shipped image app:5');
+  });
+
+  test('says which images it keeps, and warns of a new service with the stale tag', () => {
+    const services = [web(), markedService('worker', 'app:1')];
+    expect(
+      shop.world.send('release.submit', { id: 'shop', services, shipped: 'keep' }).warnings,
+    ).toEqual([
+      'shop_web keeps the shipped image app:3 in place of app:1',
+      expect.stringMatching(
+        /^Warning: shop_worker runs app:1, but shop_web runs app:3.*shop_worker=app:3$/,
+      ),
+    ]);
   });
 
   test('is refused from docker stack deploy too', () => {

@@ -201,6 +201,7 @@ describe('the grammar', () => {
     'ship',
     'ship a:1 --from staging',
     'ship --from',
+    'ship web=',
     'ship a:1 -H tcp://host',
     'logs --host=tcp://host',
     'ship a:1 --timeout 2h',
