@@ -119,3 +119,29 @@ test('a failed deploy blames the member that took the change, not those that wai
   expect(report).toMatch(/^db2 failed:/);
   expect(report).toContain('log of db2\nRun "docker service logs db2"');
 });
+
+test('a failed update shows the logs of its failed pre-update job', async () => {
+  const serviceOf = (name: string, Labels: object) => ({
+    ID: name,
+    Spec: { Name: `shop_${name}`, Labels, TaskTemplate: { ContainerSpec: {} } },
+  });
+  const services = [
+    serviceOf('web', { 'natswarm.update.before': 'migrate' }),
+    serviceOf('migrate', {}),
+  ];
+  const CreatedAt = '2026-01-01T00:00:00Z';
+  const tasks = [
+    { ID: 'run', ServiceID: 'migrate', NodeID: 'n1', CreatedAt, Status: { State: 'failed' } },
+  ];
+  const api = {
+    host: socketHost('/unused'),
+    stack: 'shop',
+    list: async <T>(noun: string) => (noun === 'services' ? services : tasks) as T[],
+    logs: async (ids: readonly string[]) => ids.map((id) => `${id}: no such table`),
+  };
+  expect(
+    await failureReport(api, 'failed', [['shop_web', { state: 'failed', text: 'paused' }]]),
+  ).toMatch(
+    /^shop_web failed:[^]*Last log lines of shop_migrate:\n {2}run: no such table\nRun "docker service logs shop_migrate"/,
+  );
+});
