@@ -19,7 +19,7 @@ export function statusText(status: ResponseOf<'stack.status'>): string {
   const marked = Services.filter(({ ShipRepository }) => ShipRepository !== undefined);
   const markedImages = (images: Readonly<Record<string, string>>): string =>
     [...new Set(marked.flatMap(({ Name }) => images[Name] ?? []))]
-      .map((image) => withoutDigest(image).replace(/.*\//, ''))
+      .map((image) => withoutDigest(image).split('/').at(-1))
       .join(' ');
   const releases = Releases.map(
     ({ Number: number, Outcome, Restores, CreatedAt, Author, Images }) => [

@@ -145,8 +145,10 @@ export class StackRemoval {
 
   /** Takes the secrets that open a backup repository out of the stack, because its backups remain and cannot be read without them. */
   #keepRepositorySecrets(): void {
-    for (const { id, spec, replacedBy } of [...this.draft.view.list('secret')]) {
-      if (replacedBy || stackOf(spec.Labels) !== this.#stack) continue;
+    const own = [...this.draft.view.list('secret')].filter(
+      ({ spec, replacedBy }) => !replacedBy && stackOf(spec.Labels) === this.#stack,
+    );
+    for (const { id, spec } of own) {
       if (repositoryLocation(dataText(spec.Data)) === '') continue;
       const { [stackLabel]: _, ...Labels } = spec.Labels;
       this.draft.apply(patchOf('secret', id, { spec: { ...spec, Labels } }));
