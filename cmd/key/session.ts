@@ -24,6 +24,8 @@ import { statusText } from './status.ts';
 
 /** A session ends if no leader has confirmed its key for this long, because the key may have been revoked, ms. */
 const unconfirmedMs = 15_000;
+const unconfirmedText =
+  'this manager does not respond, or has no leader. A release that has begun continues; "status" on any manager shows its outcome';
 
 /** A key, with the daemon's client. `call` has only the key's permissions. */
 interface KeySession {
@@ -47,6 +49,8 @@ export async function runKeySession(
     retry(() => client.get<ClientSpec>(path + query), {
       limitMs: unconfirmedMs,
       isRetryable: isUnavailable,
+    }).catch((cause: unknown) => {
+      throw isUnavailable(cause) ? new Error(unconfirmedText, { cause }) : cause;
     });
   const untilRevoked = async (): Promise<never> => {
     for (;;) await readKey('?wait=1');
