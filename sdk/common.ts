@@ -29,4 +29,12 @@ export type { LocalVolume } from '../domain/interface/operations/local-volume.ts
 export type { BusOperation } from '../domain/interface/operations/mod.ts';
 export type { NodePush, PushOptions } from './image-push.ts';
 export type { ReleaseView, StackHistory } from './release.ts';
-export type { DeployOptions, RemoveOptions, RollbackOptions, Stack } from './stack.ts';
+export type {
+  DeployOptions,
+  ImageRollbackOptions,
+  RemoveOptions,
+  RestartOptions,
+  RollbackOptions,
+  ShipOptions,
+  Stack,
+} from './stack.ts';

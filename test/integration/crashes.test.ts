@@ -115,6 +115,7 @@ const others = [
   'manager/leader/services/*',
   'manager/leader/silent-hosts',
   'manager/leader/sole-writers',
+  'manager/leader/stack-cleanups',
   'manager/leader/stopped-hosts',
   'manager/leader/update-checks',
   'manager/leader/volume-homes',
