@@ -6,6 +6,7 @@ import { shellWord } from '../../common/shell.ts';
 import { homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
 import { backupJobOf } from '../../volumes/backups/backup.ts';
+import { unmountedCopyRemedy } from '../../volumes/discovery/warnings.ts';
 import { slotsMounting, volumePolicyOf } from '../../orchestration/volume-placement/claims.ts';
 import { hostOfCopy } from '../../orchestration/volume-placement/copies.ts';
 import { volumeDisplayName } from '../../orchestration/volume-placement/directories.ts';
@@ -94,8 +95,10 @@ const lostCoverage = (view: View): readonly Found[] =>
 
 function whyUncovered(view: View, home: VolumeHome): string | undefined {
   const hosts = homesOf(home).map((copy) => hostOfCopy(view, copy));
-  if (hosts.length > 1)
-    return `It is split: ${listed(hosts)} each have their own data. Give each of its users a volume of its own`;
+  if (hosts.length > 1) {
+    const remedy = unmountedCopyRemedy(view, home) ?? 'Give each of its users a volume of its own';
+    return `It is split: ${listed(hosts)} each have their own data. ${remedy}`;
+  }
   const users = slotsMounting(view, home.id).flatMap(
     ({ serviceId }) => view.service(serviceId) ?? [],
   );

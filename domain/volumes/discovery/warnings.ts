@@ -91,9 +91,20 @@ function splitWarnings(view: View, home: Home, live: readonly VolumeCopy[]): rea
     idle.length > 0 && idle.length < live.length
       ? `. The data on ${hostsOf(idle)} is kept, but no replica uses it`
       : '';
+  const remedy = unmountedCopyRemedy(view, home);
   return [
-    `volume ${volumeDisplayName(home.id)} is split: ${hostsOf(live)} each have their own data${idleNote}`,
+    `volume ${volumeDisplayName(home.id)} is split: ${hostsOf(live)} each have their own data${idleNote}${remedy ? `. ${remedy}` : ''}`,
   ];
+}
+
+/** Returns how to end a split if no service mounts one of the copies any more, as after the removal of a preview. */
+export function unmountedCopyRemedy(view: View, home: Home): string | undefined {
+  const live = copiesIn(home, 'live');
+  const unmounted = live.filter((copy) => presentUsers(view, home.id, copy).length === 0);
+  const [copy] = unmounted;
+  if (copy === undefined || unmounted.length === live.length) return undefined;
+  const host = hostOfCopy(view, copy);
+  return `Give up the copy on ${host} with "natswarm volume release ${shellWord(volumeDisplayName(home.id))} --node ${shellWord(host)}"`;
 }
 
 /** Returns a reminder that files which the user has replaced with other data are still kept on a node. It names the latest set. */

@@ -270,6 +270,24 @@ describe('recovery', () => {
       'The recovery file is outdated',
     ]);
   });
+
+  test('a split that outlives its service names the command that resumes the backups', () => {
+    const world = new RecoveryWorld();
+    world.serve('db', [volume('data')]);
+    world.enable();
+    const jobs = world.jobs();
+    const { copies } = world.home('data');
+    const ofPreview = copies.map((one) => ({ ...one, nodeId: 'n2', users: ['pr1_db.1'] }));
+    world.apply([putHome({ id: 'data', lastBackupAt: now, copies: [...copies, ...ofPreview] })]);
+    world.plan();
+    const remedy = expect.stringContaining('"natswarm volume release data --node h2"');
+    expect(recoveryProblems(world.store, now)).toEqual([expect.objectContaining({ why: remedy })]);
+    expect(volumeWarnings(world.store, world.home('data'))).toEqual([remedy]);
+    world.run('home.release', { id: 'data', node: 'n2' });
+    world.plan();
+    expect([world.jobs(), recoveryProblems(world.store, now)]).toEqual([jobs, []]);
+    expect(world.home('data').isReleased).toBeUndefined();
+  });
 });
 
 test.each(['/srv/data', ''])('a refused move names the mount and the remedy (label %j)', (list) => {
