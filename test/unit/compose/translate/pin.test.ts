@@ -97,6 +97,14 @@ test('the paths of another node are neither created nor rejected on this machine
   expect([existsSync(remote), clientMounts(project, [root])]).toEqual([false, []]);
 });
 
+test('a missing folder with a dollar sign, which Compose prints twice, is created under its real name', () => {
+  createBindSources(adapt({}, {}, join(root, 'a$$b')));
+  expect([existsSync(join(root, 'a$b/data')), existsSync(join(root, 'a$$b'))]).toEqual([
+    true,
+    false,
+  ]);
+});
+
 test.each([
   [app, link, link],
   [link, app, app],
