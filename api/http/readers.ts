@@ -18,17 +18,23 @@ export class Readers {
 
   /** Counts a stream until it is closed. Throws if the limit is reached. */
   open(res: ServerResponse): void {
-    const { apiStreamsMax, logTasksReadMax } = limits;
+    const { apiStreamsMax } = limits;
     if (this.#streams >= apiStreamsMax)
       throw new HttpError(429, `${apiStreamsMax} streams are open already; try again`);
+    this.#streams += 1;
+    if (this.#streams === apiStreamsMax) this.#log('api_streams_full', { streams: this.#streams });
+    res.once('close', () => (this.#streams -= 1));
+  }
+
+  /** Counts a stream of logs. It also throws if the logs of too many tasks are being read. */
+  openLog(res: ServerResponse): void {
+    const { logTasksReadMax } = limits;
     if (this.logTasks >= logTasksReadMax)
       throw new HttpError(
         429,
         `logs of ${logTasksReadMax} tasks are being read already; try again`,
       );
-    this.#streams += 1;
-    if (this.#streams === apiStreamsMax) this.#log('api_streams_full', { streams: this.#streams });
-    res.once('close', () => (this.#streams -= 1));
+    this.open(res);
   }
 
   /** Writes data and reports whether the client keeps up. If all clients together are too far behind, the slowest is disconnected. */

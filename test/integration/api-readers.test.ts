@@ -44,7 +44,7 @@ test('as many streams as there may be are open; one more is refused until one en
   await until(isTaken, 5_000, 'the place of the one that ended');
 });
 
-test('with the logs of very many tasks being read no more are', async () => {
+test('with the logs of very many tasks being read no more are, but events are still served', async () => {
   const tasks = Array.from({ length: limits.logTasksReadMax }, (_, i) => aTask({ id: `t${i}` }));
   swarm.apply(...tasks.map((object) => ({ op: 'put', kind: 'task', object }) as const));
   const waiting = new Set<() => void>();
@@ -60,6 +60,7 @@ test('with the logs of very many tasks being read no more are', async () => {
   // a pause follows the start of each, and grows with the machine's load
   await until(() => waiting.size === limits.logTasksReadMax, 60_000, 'all tasks');
   expect(await ask(front.socket, 'GET', path)).toMatchObject({ status: 429 });
+  expect((await unread(swarmOnly)).statusCode).toBe(200);
   open[0]?.destroy();
   const isTaken = async () => (await unread(path)).statusCode === 200;
   await until(isTaken, 5_000, 'room');
