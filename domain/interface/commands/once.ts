@@ -33,11 +33,12 @@ export function decideOnce(
     );
   if (view.get('request', key) !== undefined)
     throw new Fault('AlreadyExists', 'this request has been carried out');
-  const { changes, result } = decide();
+  const decision = decide();
+  const { changes, result } = decision;
   // The object's ID is in the result of a command that creates it, and otherwise in the request.
   const { id = readBody(name, { id: field.text }, input).id } = result as { readonly id?: string };
   const done: Change = { op: 'put', kind: 'request', object: { id: key, objectId: id } };
-  return { changes: [...changes, done, ...expiredRequestDeletions(view, ctx.now)], result };
+  return { ...decision, changes: [...changes, done, ...expiredRequestDeletions(view, ctx.now)] };
 }
 
 /** With each new request, deletes up to two old ones that have expired or exceed the limit. */

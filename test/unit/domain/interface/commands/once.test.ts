@@ -30,6 +30,17 @@ test('a command with a key is carried out once, also when what it removed is the
   expect(world.store.count('secret')).toBe(1);
 });
 
+test('a key does not hide the rehearsed changes, whose ports the leader checks', () => {
+  const world = new World();
+  const rehearsed = [{ op: 'delete', kind: 'service', id: 's1' }] as const;
+  const command = {
+    name: 'release.submit',
+    decide: () => ({ changes: [], rehearsed, result: {} }),
+  };
+  const decision = decideOnce(command, world.store, world.ctx, { idempotencyKey: 'k' });
+  expect(decision.rehearsed).toEqual(rehearsed);
+});
+
 test('a refused command is not remembered', () => {
   const { world, run } = build();
   expect(() => run('secret.remove', { id: 'x', idempotencyKey: 'k' })).toThrow('not found');
