@@ -31,15 +31,18 @@ export class Pair {
     for (const engine of this.engines) await engine.stop();
   }
 
-  /** One more daemon in front of the worker's engine, outside of the swarm; it leaves and ends afterwards. */
+  /** Runs one more daemon, outside of the swarm. It has its own engine, because a node stops the containers of other node IDs. */
   async withThird(run: (third: Daemon) => Promise<void>): Promise<void> {
-    const third = await daemonOf(this.engines[1] as Engine, await freePort());
+    const engine = await startEngine({ name: 'third' });
+    await loadImages(engine);
+    const third = await daemonOf(engine, await freePort());
     try {
       await run(third);
     } finally {
       await third.docker('swarm', 'leave', '--force');
       await third.stop();
       rmSync(third.runDir, { recursive: true, force: true });
+      await engine.stop();
     }
   }
 
