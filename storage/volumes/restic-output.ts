@@ -22,7 +22,10 @@ export interface ListedSnapshot {
   readonly id: string;
   readonly time: string;
   readonly tags?: readonly string[];
-  readonly summary?: { readonly total_bytes_processed: number };
+  readonly summary?: {
+    readonly total_bytes_processed: number;
+    readonly total_files_processed: number;
+  };
 }
 
 /** Extracts the message from restic's stderr, without JSON, Go's stack trace and all retries but the last. */

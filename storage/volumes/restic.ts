@@ -201,6 +201,7 @@ export class Repository {
       at: Date.parse(time),
       tags,
       bytes: summary?.total_bytes_processed,
+      files: summary?.total_files_processed,
     }));
   }
 

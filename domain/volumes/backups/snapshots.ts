@@ -29,6 +29,8 @@ export interface StoredSnapshot {
   readonly tags: readonly string[];
   /** The size. It is unknown for snapshots of restic before 0.17. */
   readonly bytes?: number | undefined;
+  /** The number of files, without directories. It is unknown if the size is. */
+  readonly files?: number | undefined;
 }
 
 /** A complete backup. */
@@ -143,7 +145,7 @@ export function surplusLeftovers(
  * - The repository is empty, or already has a history of this data: use the data's own history.
  * - The task has no `terms`: continue the newest history if that has no identity, and otherwise begin a new history.
  * - The leader knows that the data is the same as before (`mayInherit`): continue the newest history.
- * - All snapshots are empty, or the leader allows a new history (`mayBranch`): begin a new history.
+ * - No snapshot has a file, or the leader allows a new history (`mayBranch`): begin a new history.
  * - Otherwise throw, because the repository holds only backups of other data.
  * @param terms absent in a task stored by version 60a07b41, which had neither data identities nor user consent
  */
@@ -171,7 +173,7 @@ export function nextHistory(
   // `mayInherit` continues the newest history, because the data is the same, and `mayBranch` begins a new one beside it.
   const isExpected = (terms.dataId ?? dataId) === dataId;
   if (isExpected && terms.mayInherit) return continuing(newest.history);
-  const hasNoData = snapshots.every(({ bytes }) => bytes === 0);
+  const hasNoData = snapshots.every((one) => one.files === 0 || hasTag(one, snapshotTags.empty));
   if (hasNoData || (isExpected && terms.mayBranch)) return continuing(dataId);
   throw new Error(
     `the repository has backups of other data than volume ${volume} holds now, the latest from ${utcTime(newest.at)} (${sizeText(newest.bytes)}). Get that data back with "natswarm volume restore ${shellWord(volume)} --overwrite", or keep both the volume and those backups, and begin others with "natswarm volume backup ${shellWord(volume)} --new-history"`,

@@ -65,6 +65,19 @@ describe('the history of the next backup', () => {
   ])('stops at the snapshots of %s', (_, rows, terms) => {
     expect(() => tagsIn(rows, terms)).toThrow(/restore db --overwrite.*--new-history/);
   });
+
+  test('a file of no bytes is data, but a directory is not', () => {
+    const nextAfter = (files: number) => (): unknown => {
+      const stored = repository('a complete data=other').map((one) => ({
+        ...one,
+        bytes: 0,
+        files,
+      }));
+      return nextHistory(completeSnapshots(stored), 'db', 'mine', none);
+    };
+    expect(nextAfter(0)).not.toThrow();
+    expect(nextAfter(1)).toThrow('--new-history');
+  });
 });
 
 describe('retention', () => {
