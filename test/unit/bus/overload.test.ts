@@ -54,6 +54,8 @@ describe('newest first', () => {
 
   test('handles everything, the newest before the older', async () => {
     const handled: number[] = [];
+    // The clock stands still, because a stalled test process would make the items too old.
+    using _now = jest.spyOn(performance, 'now').mockReturnValue(0);
     const queue = new NewestFirst<number>((item) => handled.push(item), {
       itemsMax: 10,
       ageMsMax: 1_000,
