@@ -257,7 +257,7 @@ test('a drained node shows its database until that has stopped, and the volume k
   await setAvailability('drain');
   await shows('main', /draining.* 1 task is stopping db\.1/);
   await shows('main', /drained.* No tasks/);
-  expect(await worker.engine.mustDocker('ps', '-q', '--filter=name=db')).toBe('');
+  expect(await worker.engine.mustDocker('ps', '-q', '--filter=name=^db[.]')).toBe('');
   await go('service/db');
   await shows('.reasons', /volume data is not on 1 node h1/);
   expect(await textOf('main')).not.toContain('could run it now');

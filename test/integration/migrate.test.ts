@@ -37,7 +37,7 @@ const portsIn = async (docker: Pick<Host, 'mustDocker'>): Promise<readonly strin
     .sort();
 };
 const password = async (): Promise<string> => {
-  const id = await host.engine.mustDocker('ps', '--quiet', '--filter=name=db.');
+  const id = await host.engine.mustDocker('ps', '--quiet', '--filter=name=^db[.]');
   return host.engine.mustDocker('exec', id, 'cat', '/data/mark', '/run/secrets/password');
 };
 
@@ -62,7 +62,7 @@ test('a single host without WireGuard goes to natswarm and back', async () => {
   }
   const inEngine = () => isWhole((...args) => engine.mustDocker(...args));
   await until(inEngine, 30_000, 'the service');
-  const id = await engine.mustDocker('ps', '--quiet', '--filter=name=db.');
+  const id = await engine.mustDocker('ps', '--quiet', '--filter=name=^db[.]');
   await engine.mustDocker('exec', id, 'sh', '-c', 'echo rows >/data/mark');
 
   const ports = await portsIn(engine);
