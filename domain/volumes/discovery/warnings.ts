@@ -104,7 +104,7 @@ export function unmountedCopyRemedy(view: View, home: Home): string | undefined 
   const [copy] = unmounted;
   if (copy === undefined || unmounted.length === live.length) return undefined;
   const host = hostOfCopy(view, copy);
-  return `Give up the copy on ${host} with "natswarm volume release ${shellWord(volumeDisplayName(home.id))} --node ${shellWord(host)}"`;
+  return `No service mounts the copy on ${host}. If you do not need it, run "natswarm volume release ${shellWord(volumeDisplayName(home.id))} --node ${shellWord(host)}"`;
 }
 
 /** Returns a reminder that files which the user has replaced with other data are still kept on a node. It names the latest set. */
