@@ -5,6 +5,7 @@ import type { FileVersion, StackContent } from '../model/release.ts';
 import { withSortedPorts } from '../model/ports.ts';
 import type { ServiceSpec } from '../model/spec.ts';
 import { textDigest } from '../orchestration/network/table-digest.ts';
+import { isGated, rollbackSpecOf } from '../orchestration/planners/gates.ts';
 import { claimsOf, routeSecretOf } from '../proxy/routes.ts';
 import { sameData } from '../common/same-data.ts';
 import { compact } from '../common/compact.ts';
@@ -61,6 +62,27 @@ export function contentOf(
   const services = servicesOf(view, stack)
     .filter(({ id }) => !excluded.includes(id))
     .map(({ id, spec }) => ({ id, spec }));
+  return snapshotOf(view, services);
+}
+
+/**
+ * Returns the snapshot that an automatic rollback restores if a release with the content `next` fails. A rollback has no gates, so a gated
+ * service that the release changes returns to the last spec that has passed them, and not to its present one.
+ */
+export function contentToRestore(view: View, stack: string, next: StackContent): StackContent {
+  const isChanged = ({ id, spec }: Service): boolean =>
+    next.services.some(
+      (one) => one.id === id && !sameData(comparable(one.spec, true), comparable(spec, true)),
+    );
+  const services = servicesOf(view, stack).map((service) => {
+    const passed = isGated(service) && isChanged(service) ? rollbackSpecOf(service) : undefined;
+    return { id: service.id, spec: passed ?? service.spec };
+  });
+  return snapshotOf(view, services);
+}
+
+/** Returns a snapshot of these services, with the files and networks that they use. */
+function snapshotOf(view: View, services: StackContent['services']): StackContent {
   const kinds = new Map(
     services.flatMap(({ spec }) => filesOf(view, spec)).map(([kind, id]) => [id, kind]),
   );

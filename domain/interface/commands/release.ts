@@ -9,7 +9,12 @@ import { keptTaskWarning } from '../../orchestration/planners/hold.ts';
 import { compact } from '../../common/compact.ts';
 import { invalid } from '../../spec/faults.ts';
 import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
-import { contentOf, servicesOf, withUnusedFiles } from '../../releases/content.ts';
+import {
+  contentOf,
+  contentToRestore,
+  servicesOf,
+  withUnusedFiles,
+} from '../../releases/content.ts';
 import { unchangedIn } from '../../releases/excuses.ts';
 import {
   attendanceMs,
@@ -126,7 +131,9 @@ export const releaseSubmit: Command = command(
     const isRepeat = mayBeRepeat && repeatsRelease(current, contentBefore, content);
     const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
     // This is the content that an automatic rollback restores, if one was requested.
-    const before = rollbackOnFailure && (stable ?? withUnusedFiles(view, stack, contentBefore));
+    const before =
+      rollbackOnFailure &&
+      (stable ?? withUnusedFiles(view, stack, contentToRestore(view, stack, content)));
     const work = {
       isDetached: body.detach === true && !before,
       pruned,

@@ -273,8 +273,9 @@ export function restoreServiceSpec(
   service: Service,
   previousSpec: ServiceSpec,
 ): Change {
-  // undoing a scale must not resume a paused update either
-  const undoesScale = isPaused(service) && isSameApartFromCount(previousSpec, service.spec);
+  // Undoing a scale must neither resume a paused update nor skip its gates.
+  const isHeld = isPaused(service) || isGated(service);
+  const undoesScale = isHeld && isSameApartFromCount(previousSpec, service.spec);
   const scaled = undoesScale ? scaledDuringUpdate(view, service, previousSpec, ctx.now) : undefined;
   if (scaled)
     return {

@@ -14,7 +14,7 @@ import { storedAuth, withAuth } from '../../orchestration/images/credentials.ts'
 import { isGated, updatedTo } from '../../orchestration/planners/gates.ts';
 import { withFields, withSpec } from '../../orchestration/planners/next-version.ts';
 import { sendersOf } from '../../orchestration/sessions/client-identity.ts';
-import { contentOf, hasDrifted, servicesOf } from '../../releases/content.ts';
+import { contentOf, contentToRestore, hasDrifted, servicesOf } from '../../releases/content.ts';
 import { unchangedIn } from '../../releases/excuses.ts';
 import { currentOf, fetchingOf, historyOf, isGood, unfinishedOf } from '../../releases/history.ts';
 import { inStates } from '../../releases/plan-release.ts';
@@ -167,7 +167,7 @@ export const stackShip: Command = command('stack.ship', shipFields, (view, ctx, 
     ([one]) => `${changed.includes(one) ? 'Updating' : 'Unchanged'} service ${one.spec.Name}`,
   );
   const work = {
-    before: contentOf(view, stack),
+    before: contentToRestore(view, stack, contentOf(draft.view, stack)),
     broken: brokenServices(view, stack, ctx.now).map(({ name }) => name),
     shipped: changed.map(({ spec }) => spec.Name),
   };

@@ -3,6 +3,7 @@
 // spec has yet to pass. It is "rolling out" while an update with gates runs or is paused, which includes the time after the gates passed.
 
 import { withNewerAuth } from '../images/credentials.ts';
+import { withImageOf } from '../images/with-image.ts';
 import { isJob } from '../../model/mode.ts';
 import type { Service } from '../../model/objects.ts';
 import { withSortedPorts } from '../../model/ports.ts';
@@ -46,6 +47,13 @@ export const specsInUse = (service: Service): readonly ServiceSpec[] =>
 /** Reports whether two specs create the same tasks, apart from their placement and registry credentials. */
 const isSameVersion = (spec: ServiceSpec, other: ServiceSpec): boolean =>
   !specDifference({ spec }, templateFrom({ id: '', spec: other, specVersion: 0 })).rest;
+
+/** Reports whether the service's gates hold back any other change to its tasks than a new image. */
+export function holdsBackMoreThanImage(service: Service): boolean {
+  const { spec, previousSpec } = service;
+  if (!isGated(service) || previousSpec === undefined) return false;
+  return !isSameVersion(withImageOf(spec, previousSpec), previousSpec);
+}
 
 const isRollingOut = (service: Service): boolean =>
   hasGates(service.spec) &&

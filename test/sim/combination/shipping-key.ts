@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert';
 import { Fault } from '../../../domain/common/errors.ts';
 import { planStack } from '../../../domain/interface/commands/releases/plan-stack.ts';
 import type { Service } from '../../../domain/model/objects.ts';
+import { jobBefore } from '../../../domain/spec/labels/gate.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import { advanceFetches } from '../../unit/domain/releases/fetches.ts';
@@ -14,9 +15,18 @@ const imageOf = ({ spec }: Service): string => spec.TaskTemplate.ContainerSpec.I
 const digestOf = (tag: string): string =>
   `good:${tag}@sha256:${Buffer.from(tag).toString('hex').padStart(64, '0')}`;
 
+/** The migration of this image always fails. */
+const unmigrated = digestOf('unmigrated');
+const failingMigration = {
+  Name: `${stack}_migrate`,
+  Mode: { ReplicatedJob: {} },
+  TaskTemplate: { ContainerSpec: { Image: 'broken:1' }, RestartPolicy: { Condition: 'none' } },
+};
+
 /**
  * A protected stack to which a key ships, while an administrator deploys a file whose tag is stale. Whatever fails meanwhile, the key
- * changes only the marked service's image, the administrator's variable stays, and no deploy without a flag undoes a ship.
+ * changes only the marked service's image, the administrator's variable stays, and no deploy without a flag undoes a ship. No rollback
+ * starts a version whose migration has failed.
  */
 export class ShippingKey {
   readonly #scenario: Scenario;
@@ -41,6 +51,10 @@ export class ShippingKey {
     return this.#scenario.world.store.serviceByName('team_app') as Service;
   }
 
+  get #hasMigration(): boolean {
+    return jobBefore(this.#app.spec.Labels) !== undefined;
+  }
+
   step(history: string[]): void {
     const { world } = this.#scenario;
     const steps = {
@@ -53,6 +67,7 @@ export class ShippingKey {
       deployStaleTag: () => this.#keepingImage(() => this.#deploy({ replace: true })),
       deployKeeping: () =>
         this.#keepingImage(() => this.#deploy({ replace: true, shipped: 'keep' })),
+      deployUnmigrated: () => this.#deploy({ replace: true, shipped: 'replace' }, unmigrated),
       removeDatabase: () =>
         world.send('service.remove', { id: world.store.serviceByName('team_db')?.id }),
     };
@@ -68,7 +83,9 @@ export class ShippingKey {
 
   observe(applied: readonly Applied[]): void {
     for (const { kind, before, after } of applied) {
-      if (kind !== 'service' || !before?.spec.Name.startsWith('team_')) continue;
+      if (kind === 'task' && after?.serviceName === 'team_app')
+        assert.notEqual(after.spec.ContainerSpec.Image, unmigrated, 'a gate was skipped');
+      if (kind !== 'service' || !before || !/^team_(app|db)$/.test(before.spec.Name)) continue;
       assert(after, `${before.spec.Name} of a protected stack was removed`);
       if (this.#isAdministrator) continue;
       assert.deepEqual(
@@ -84,6 +101,8 @@ export class ShippingKey {
   /** Once the faults are over, a ship reaches every replica. */
   async conclude(): Promise<void> {
     const scenario = this.#scenario;
+    // The administrator gives up a migration that keeps failing.
+    if (this.#hasMigration) this.#deploy({ replace: true, shipped: 'keep' });
     await scenario.run(120_000);
     this.#ship('last');
     await scenario.run(120_000);
@@ -105,11 +124,13 @@ export class ShippingKey {
 
   #keepingImage(deploy: () => void): void {
     const before = imageOf(this.#app);
+    // If the last deploy had the failing migration, the file's tag is not stale: the administrator has changed it back.
+    const isStale = !this.#hasMigration;
     deploy();
-    assert.equal(imageOf(this.#app), before, 'a stale tag has replaced a shipped image');
+    if (isStale) assert.equal(imageOf(this.#app), before, 'a stale tag has replaced a shipped image');
   }
 
-  #deploy(flags: object): void {
+  #deploy(flags: object, image = digestOf('first')): void {
     const { world } = this.#scenario;
     const variable = `V=${world.newId()}`;
     const specOf = (name: string, Image: string, label: string, Replicas: number) => ({
@@ -118,8 +139,10 @@ export class ShippingKey {
       Mode: { Replicated: { Replicas } },
       TaskTemplate: { ContainerSpec: { Image, Env: [variable] } },
     });
+    const app = specOf('app', image, 'natswarm.ship', 2);
+    const gated = { ...app, Labels: { ...app.Labels, 'natswarm.update.before': 'migrate' } };
     const specs = [
-      specOf('app', digestOf('first'), 'natswarm.ship', 2),
+      ...(image === unmigrated ? [gated, failingMigration] : [app]),
       specOf('db', 'good:db', 'natswarm.protect', 1),
     ];
     this.#isAdministrator = true;

@@ -1,13 +1,18 @@
 /** Rolls services back to earlier images. Unlike `Restore`, it keeps the rest of each spec, which an administrator may have changed. */
 import type { Fault } from '../../../common/errors.ts';
 import type { Release, StackContent } from '../../../model/release.ts';
+import { holdsBackMoreThanImage } from '../../../orchestration/planners/gates.ts';
+import { withSpec } from '../../../orchestration/planners/next-version.ts';
 import { hasSameImage, withShippedImage } from '../../../releases/shipped.ts';
 import type { View } from '../../../store/view.ts';
 import { restoreServiceSpec } from '../service.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
 import type { ShipTarget } from './ship-targets.ts';
 
-/** Writes the earlier images into the draft. As in any rollback, no job runs, and no update waits for canaries. */
+/**
+ * Writes the earlier images into the draft. As in any rollback, no job runs, and no update waits for canaries. The exception is a service
+ * whose gates hold back other changes: those stay in its spec, so it gets an ordinary update, which must pass the gates.
+ */
 export function restoreImages(
   draft: Draft,
   targets: readonly ShipTarget[],
@@ -15,7 +20,11 @@ export function restoreImages(
   const steps: string[] = [];
   const restore = ([service, old]: ShipTarget): void => {
     const spec = withShippedImage(service.spec, old);
-    draft.apply(restoreServiceSpec(draft.view, draft.ctx, service, spec));
+    draft.apply(
+      holdsBackMoreThanImage(service)
+        ? withSpec(service, spec, draft.ctx.now)
+        : restoreServiceSpec(draft.view, draft.ctx, service, spec),
+    );
     steps.push(`${spec.Name}: restored`);
   };
   const refusals = inAnyOrder(
