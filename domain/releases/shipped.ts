@@ -41,6 +41,9 @@ const deployedImageOf = (spec: ServiceSpec): Image => spec.DeployedImage ?? imag
 export const shipRepositoryOf = (spec: ServiceSpec): string =>
   repositoryOf(deployedImageOf(spec).Image);
 
+export const hasSameRepository = (a: ServiceSpec, b: ServiceSpec): boolean =>
+  shipRepositoryOf(a) === shipRepositoryOf(b);
+
 /** Returns the spec with the image of `source`. That counts as shipped, unless it is the image of the last full deploy. */
 export function withShippedImage(spec: ServiceSpec, source: ServiceSpec): ServiceSpec {
   const deployed = deployedImageOf(spec);
@@ -61,7 +64,7 @@ function withDeployedImageOf(present: ServiceSpec, spec: ServiceSpec): ServiceSp
 /** Returns the spec of a direct update. A hotfix from the same repository leaves the service shipped, because the files are still behind. */
 export function specAfterUpdate(present: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { DeployedImage } = present;
-  const isHotfix = DeployedImage && shipRepositoryOf(spec) === shipRepositoryOf(present);
+  const isHotfix = DeployedImage && hasSameRepository(spec, present);
   return isHotfix ? { ...spec, DeployedImage } : withDeployedImageOf(present, spec);
 }
 
@@ -99,7 +102,7 @@ export function specAfterDeploy(
   const isEarlier = (): boolean =>
     earlierImagesOf(view, present).some((one) => mayBeSameImage(one, wanted));
   if (choice === 'replace' || isSameContent(wanted, running) || !isEarlier())
-    return withDeployedImageOf(present, deployed);
+    return hasSameRepository(deployed, present) ? withDeployedImageOf(present, deployed) : deployed;
   throw daemonFault(
     'FailedPrecondition',
     `the deploy would replace the shipped image ${nameOf(running)} with ${nameOf(wanted)}, which an earlier release has named. Run "natswarm deploy" with --keep-shipped, or with --replace-shipped`,

@@ -14,7 +14,12 @@ import type { Release } from '../../../model/release.ts';
 import type { ServiceSpec } from '../../../model/spec.ts';
 import { servicesOf } from '../../../releases/content.ts';
 import { namesakeIn } from '../../../releases/promotion.ts';
-import { hasSameImage, type ShippedImage, shipRepositoryOf } from '../../../releases/shipped.ts';
+import {
+  hasSameImage,
+  hasSameRepository,
+  type ShippedImage,
+  shipRepositoryOf,
+} from '../../../releases/shipped.ts';
 import { invalid } from '../../../spec/faults.ts';
 import { isImageReference, repositoryOf } from '../../../spec/image.ts';
 import { jobBefore } from '../../../spec/labels/gate.ts';
@@ -99,9 +104,7 @@ export const restoredFrom = (view: View, { stack, content }: Release): readonly 
   markedServicesOf(view, stack).flatMap((service): ShipTarget[] => {
     const old = content.services.find(({ spec }) => spec.Name === service.spec.Name)?.spec;
     const wasMarked = old !== undefined && isShippable(old);
-    return wasMarked && shipRepositoryOf(old) === shipRepositoryOf(service.spec)
-      ? [[service, old]]
-      : [];
+    return wasMarked && hasSameRepository(old, service.spec) ? [[service, old]] : [];
   });
 
 /** Throws if the service has an unmarked pre-update job with the same code (rule 4). Two builds count as that, whatever their names. */
@@ -110,7 +113,7 @@ export function requireMarkedJob(view: View, stack: string, { spec }: Service): 
   const job = name && (view.serviceByName(`${stack}_${name}`) ?? view.serviceByName(name))?.spec;
   if (!job || isShippable(job)) return;
   const areBuilds = [spec, job].every((one) => one.TaskTemplate.ContainerSpec.LocalImages);
-  if (areBuilds || shipRepositoryOf(job) === shipRepositoryOf(spec))
+  if (areBuilds || hasSameRepository(job, spec))
     throw denied(
       `the pre-update job of ${spec.Name} would keep its old image; an administrator must give ${name} the label ${shipLabel} too`,
     );

@@ -325,6 +325,93 @@ describe('restart', () => {
   });
 });
 
+describe('after a deploy whose migration has failed', () => {
+  type Variables = { readonly Env?: readonly string[] };
+  const migrateOnce = (image: string) => {
+    const { spec } = migrate(image);
+    const RestartPolicy = { Condition: 'none' };
+    return { spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy } } };
+  };
+  const failingMigration = migrateOnce('app:bad');
+  /** Returns the image and the variables of each task that the service has ever been given. */
+  function watchVersions(): ReadonlySet<string> {
+    const [versions, usual] = [new Set<string>(), shop.world.fate];
+    shop.world.fate = (task) => {
+      const { Image, Env = [] } = task.spec.ContainerSpec;
+      if (task.serviceName === 'shop_web') versions.add([Image.split('@')[0], ...Env].join(' '));
+      return usual(task);
+    };
+    return versions;
+  }
+  function failDeploy(container = {}): ReadonlySet<string> {
+    shop.deploy([web('app:1', afterMigration), migrateOnce('app:1')]);
+    const failed = shop.deploy([web('app:2', afterMigration, container), failingMigration]);
+    expect(failed.outcome).toBe('failed');
+    return watchVersions();
+  }
+  const otherThanFirst = (versions: ReadonlySet<string>): readonly string[] =>
+    [...versions].filter((one) => one !== 'app:1');
+
+  test.each([
+    ['an image', {}, 'rolled-back'],
+    // The variable stays in the spec, so the update is paused again, as it was before the ship.
+    ['a variable', { Env: ['A=1'] }, 'failed'],
+  ])(
+    'a failed ship does not roll out %s that was held back',
+    (_, container: Variables, outcome) => {
+      const versions = failDeploy(container);
+      expect(shop.ship('web=app:3', 'migrate=app:bad-3').outcome).toBe(outcome);
+      expect([otherThanFirst(versions), shop.running()]).toEqual([[], [pinned('app:1')]]);
+      expect(variablesOf('web')).toEqual(container.Env);
+      expect(shop.ship('web=app:4', 'migrate=app:4').outcome).toBe('succeeded');
+      expect(shop.running()).toEqual([pinned('app:4')]);
+    },
+  );
+
+  test('a ship that passes its migration and then fails returns to the image that ran', () => {
+    const versions = failDeploy();
+    expect(shop.ship('web=app:bad', 'migrate=app:3').outcome).toBe('rolled-back');
+    expect([otherThanFirst(versions), shop.running()]).toEqual([['app:bad'], [pinned('app:1')]]);
+  });
+
+  test.each([
+    ['another image', web('app:3', afterMigration)],
+    ['another label', web('app:2', { ...afterMigration, team: 'shop' })],
+  ])('the rollback of a failed deploy with %s does not roll it out', (_, next) => {
+    const versions = failDeploy();
+    const release = shop.deploy([next, failingMigration], { rollbackOnFailure: true });
+    expect(release.outcome).toBe('rolled-back');
+    expect([otherThanFirst(versions), shop.running()]).toEqual([[], [pinned('app:1')]]);
+  });
+
+  test('the rollback of a deploy without that service leaves its spec', () => {
+    failDeploy();
+    shop.deploy([service('report', 'broken')], { rollbackOnFailure: true });
+    expect([shop.image('web'), shop.running()]).toEqual(['app:2', [pinned('app:1')]]);
+  });
+
+  test.each([
+    ['no job if only the image was held back', {}, 0],
+    ['the job for a variable that was held back', { Env: ['A=1'] }, 1],
+  ])('a key’s rollback runs %s', (_, container: Variables, count) => {
+    failDeploy(container);
+    const runs = shop.taskIds('migrate');
+    expect(shop.finish(shop.begin('rollback')).outcome).toBe('succeeded');
+    expect(shop.taskIds('migrate').filter((id) => !runs.includes(id))).toHaveLength(count);
+    expect([shop.running(), variablesOf('web')]).toEqual([[pinned('app:1')], container.Env]);
+  });
+});
+
+test('a deploy of the image that was shipped from another repository allows that repository', () => {
+  shop.deploy([web('old/app:1')]);
+  const { spec } = web('new/app:2');
+  shop.deployOther('staging', [{ spec: { ...spec, Name: 'staging_web' } }]);
+  shop.finish(shop.begin('ship', { from: 'staging' }));
+  shop.deploy([web('new/app:2')]);
+  expect(() => shop.beginShip('old/app:3')).toThrow('only from new/app');
+  expect(shop.ship('new/app:3').outcome).toBe('succeeded');
+});
+
 test.each(['ship', 'rollback', 'restart'] as const)('%s is refused for another stack', (verb) => {
   const body = { id: 'staging', images: [{ image: 'app:2' }] };
   expect(() => shop.world.send(`stack.${verb}`, body, asKey)).toThrow(
