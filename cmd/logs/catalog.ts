@@ -38,9 +38,8 @@ export const endOf = ({ Status: { State, Timestamp = '' } }: ApiTask): number =>
 export const hasLog = ({ Status }: ApiTask): boolean =>
   Status.State === 'running' || (Status.ContainerStatus?.ContainerID ?? '') !== '';
 
-/** Reports whether the service is anything but a `natswarm run` whose output goes only to its client. */
-const keepsLogs = ({ Spec }: ApiService): boolean =>
-  Spec.Labels?.[runLabel] === undefined || Spec.TaskTemplate.LogDriver?.Name !== 'none';
+/** Reports whether the service is anything but a `natswarm run` or a `runCommand`, whose output is only for its client. */
+const keepsLogs = ({ Spec }: ApiService): boolean => Spec.Labels?.[runLabel] === undefined;
 
 /** The maximum number of services in one request for tasks, because the URL's length is limited. */
 const servicesPerRequest = 100;

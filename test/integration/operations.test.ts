@@ -273,6 +273,16 @@ test('a client with only container.run runs a command, and the run is removed', 
   }
 });
 
+test('the merged logs, which keys can read, leave out the output of a run', async () => {
+  const command = ['sh', '-c', 'echo MARKER; sleep 600'];
+  const { ID: id } = await bus('container.run', { id: 'web', command });
+  const hasOutput = async () => (await bus('service.logs', { id })).lines.length > 0;
+  await until(hasOutput, 20_000, 'the output');
+  const { code, stdout } = await manager.daemon.natswarm({}, 'logs', id);
+  expect([code, stdout]).toEqual([0, '']);
+  await bus('container.remove', { id });
+});
+
 test('older permissions do not include runs', async () => {
   const { ID: id } = await bus('container.run', { id: 'web', command: ['true'], attach: true });
   const other = await programs.letIn('other', 'services', 'service:web', 'service.run');

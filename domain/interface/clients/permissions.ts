@@ -7,6 +7,7 @@ import type { Definition } from '../operations/definition.ts';
 import { busOperations } from '../operations/mod.ts';
 import { invalid } from '../../spec/faults.ts';
 import { quote } from '../../spec/go-text.ts';
+import { runLabel } from '../../spec/labels/run.ts';
 import { stackOf } from '../../spec/labels/stack.ts';
 
 /**
@@ -112,7 +113,9 @@ export function requirePermission(
     definition.isForDispatchers && template !== undefined
       ? [dispatch, `${dispatch}:${template}`, `service:${template}`]
       : [];
-  const ofStack = stackPermissionsFor(definition, stackOf(service?.Labels));
+  // The output of an administrator's command can show secrets, so it is not among the logs of its stack.
+  const isRun = service?.Labels[runLabel] !== undefined;
+  const ofStack = isRun ? [] : stackPermissionsFor(definition, stackOf(service?.Labels));
   requireAny(client, [
     ...permissionsFor(operation, definition, service),
     ...ofTemplate,

@@ -11,6 +11,7 @@ import {
   requirePermission,
   requireStackPermission,
 } from '../../../../../domain/interface/clients/permissions.ts';
+import type { Definition } from '../../../../../domain/interface/operations/definition.ts';
 import { busOperations } from '../../../../../domain/interface/operations/mod.ts';
 import type { Client } from '../../../../../domain/model/client.ts';
 import { now, World } from '../commands/helpers.ts';
@@ -82,6 +83,15 @@ describe('permissions', () => {
     ['ship:shop_web', []],
   ])('%s allows %j', (word, operations) => {
     expect(allowedTo(clientWith(word))).toEqual(operations);
+  });
+
+  test('view does not allow the output of a command that somebody runs in the stack', () => {
+    const run = { ...inShop, Labels: { ...inShop.Labels, 'natswarm.job.copy-of': 'shop_web' } };
+    const definition = busOperations.get('service.logs') as Definition;
+    const read = (word: string): void =>
+      requirePermission(clientWith(word), 'service.logs', definition, run);
+    expect(() => read('view:shop')).toThrow('needs the permission');
+    expect(() => read('logs')).not.toThrow();
   });
 
   test('ship includes view of its stack only, and read does not, because it lacks the logs', () => {
