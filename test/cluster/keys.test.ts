@@ -135,6 +135,8 @@ test('the CI guide’s first workflow builds, pushes and ships a commit', async 
   });
   expect(job).toEqual(ending('Ship', 0, 'Stack shop is running release 4.'));
   expect(await must(`natswarm run shop_web sh -c 'echo $VERSION'`)).toBe('pipeline');
+  // With a digest, no local image of the same name can run in its place.
+  expect(await must('docker service inspect --pretty shop_web')).toMatch(/shop:4f2a9c1@sha256:/);
   expect(await must('natswarm audit --since 1h')).toMatch(/client shop-ci +stack\.ship/);
 });
 

@@ -85,6 +85,15 @@ test('a file without a name fits the stack, whatever its directory is called', a
   expect(await must(nameless)).toContain('Stack shop is running.');
 });
 
+test('--allow-unsafe accepts another name and drops the protection', async () => {
+  const deploy = 'natswarm deploy shop --images-from staging --allow-unsafe';
+  const labels = 'docker service inspect -f "{{.Spec.Labels}}" $(docker stack services -q shop)';
+  await must(`sed 's/^name:.*/name: blog/' compose.yaml | ${deploy} -f -`);
+  expect(await must(labels)).not.toContain('natswarm.protect:true');
+  await must(`PROTECT=true ${deploy}`);
+  expect(await must(labels)).toContain('natswarm.protect:true');
+});
+
 test('a preview starts with production’s backup, and leaves nothing behind', async () => {
   await must('natswarm run shop_web touch /data/orders');
   await enableRecovery(hosts, bucket);

@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { shipReachOf } from '../../../../../domain/interface/clients/key-reach.ts';
+import { patchOf } from '../../../../../domain/store/changes.ts';
 import { World } from '../commands/helpers.ts';
 
 let world: World;
@@ -45,6 +46,11 @@ const hostAccess: readonly (readonly [string, Parts])[] = [
   ['the label natswarm.security-opt', labelled('security-opt', 'apparmor=unconfined')],
   ['the label natswarm.sidecar-of', labelled('sidecar-of', 'other')],
   [
+    'the label natswarm.volumes.shared',
+    { ...labelled('volumes.shared', 'true'), labels: { 'natswarm.volumes.anonymous': 'keep' } },
+  ],
+  ['the label natswarm.publish.take-over', { labels: { 'natswarm.publish.take-over': 'true' } }],
+  [
     'the root-equivalent permission service:web',
     { labels: { 'natswarm.client.allow': 'read,service:web' } },
   ],
@@ -78,6 +84,26 @@ test.each<Parts>([
 
 test.each(['yes', 'True', ''])('the value %j is refused', (mark) => {
   expect(() => world.create(specOf(mark))).toThrow('must be true, unsafe or false');
+});
+
+test.each(['natswarm.ship', 'natswarm.protect'])(
+  'the label %s is refused beside a manager of the last release, which would ignore it',
+  (label) => {
+    world.apply([patchOf('cluster', world.store.cluster()?.id ?? '', { featureLevel: 29 })]);
+    const spec = { ...specOf('true'), Labels: { [label]: 'true' } };
+    expect(() => world.create(spec)).toThrow('feature level 30');
+  },
+);
+
+test('the administrator learns of a network that leads to a service with host access', () => {
+  world.run('network.create', { spec: { Name: 'front', Driver: 'overlay' } });
+  const task = { Networks: [{ Target: 'front' }] };
+  world.create(specOf('true', { task }));
+  world.create(specOf('false', { task }, 'shop_db'));
+  world.create(specOf('false', { task, ...mounting({ Source: '/' }) }, 'agent'));
+  expect(shipReachOf(world.store, ['ship:shop']).slice(1)).toEqual([
+    'Warning: shop_web shares a network with a service that has host access: agent.',
+  ]);
 });
 
 test('the administrator learns what a key reaches', () => {
