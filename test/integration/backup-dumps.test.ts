@@ -170,6 +170,9 @@ test('a failed restore of a deleted volume leaves its task waiting; a good one n
 test('a new history leaves the old one alone, and the replaced files can be adopted', async () => {
   node.cheapRepositories('reborn');
   await node.serve('reborn', 'echo first >table');
+  // The leader can notice that the data was replaced only if it has seen the first data.
+  const isMeasured = async () => (await node.get('reborn')).Copies[0]?.Size !== undefined;
+  await until(isMeasured, 40_000, 'the first measurement');
   await backUp('reborn', '--stop', '--keep=last=1');
   await node.shell('reborn', 'echo second >table; rm ../natswarm-id');
   await expect(backUp('reborn')).rejects.toThrow('--new-history');

@@ -144,7 +144,7 @@ export function surplusLeftovers(
  * Returns the tags that assign the next snapshot to a history, and that history's latest snapshot. The first case that applies wins:
  * - The repository is empty, or already has a history of this data: use the data's own history.
  * - The task has no `terms`: continue the newest history if that has no identity, and otherwise begin a new history.
- * - The leader knows that the data is the same as before (`mayInherit`): continue the newest history.
+ * - The leader knows of no change of the data (`mayInherit`), and the newest history began without an identity: continue that history.
  * - No snapshot has a file, or the leader allows a new history (`mayBranch`): begin a new history.
  * - Otherwise throw, because the repository holds only backups of other data.
  * @param terms absent in a task stored by version 60a07b41, which had neither data identities nor user consent
@@ -169,10 +169,13 @@ export function nextHistory(
     return continuing(dataId);
   if (terms === undefined)
     return continuing(newest.history === initialHistory ? initialHistory : dataId);
-  // The repository has only snapshots of other identities. The leader's permissions apply only to the data that it expected here:
-  // `mayInherit` continues the newest history, because the data is the same, and `mayBranch` begins a new one beside it.
+  // The repository has only snapshots of other identities. The leader's permissions apply only to the data that it expected here.
   const isExpected = (terms.dataId ?? dataId) === dataId;
-  if (isExpected && terms.mayInherit) return continuing(newest.history);
+  // The leader misses a change before its first measurement of a volume, so a history that has always had an identity is never inherited.
+  const beganUnidentified = snapshots.some(
+    (one) => one.history === newest.history && identityOf(one) === initialHistory,
+  );
+  if (isExpected && terms.mayInherit && beganUnidentified) return continuing(newest.history);
   const hasNoData = snapshots.every((one) => one.files === 0 || hasTag(one, snapshotTags.empty));
   if (hasNoData || (isExpected && terms.mayBranch)) return continuing(dataId);
   throw new Error(

@@ -58,6 +58,11 @@ describe('the history of the next backup', () => {
     ['other data that was emptied', ['a complete data=other', 'b complete empty data=other'], {}],
     ['another swarm under 60a07b41', ['a complete'], {}],
     [
+      'data that was replaced before the leader has measured it',
+      ['a complete data=other'],
+      { mayInherit: true },
+    ],
+    [
       'other data, with consent for a volume that was since created again',
       ['a complete data=other'],
       { mayBranch: true, dataId: 'gone' },
