@@ -179,7 +179,12 @@ export class ClientRequests {
     // The client may have just been created through another manager.
     const client = clientOf(view, id) ?? clientOf(await manager.read(), id);
     if (client === undefined)
-      throw new Fault('PermissionDenied', 'this client was removed', 'manager', 'client-removed');
+      throw new Fault(
+        'PermissionDenied',
+        'this client was removed from the swarm. Unless it is a task, create new credentials with natswarm client create',
+        'manager',
+        'client-removed',
+      );
     if (!isRecord(body)) throw new Fault('InvalidArgument', 'the body must be an object');
     if (open > limits.clientRequestsMax)
       throw new Fault(
