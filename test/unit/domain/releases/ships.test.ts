@@ -402,6 +402,16 @@ describe('after a deploy whose migration has failed', () => {
   });
 });
 
+test('the rollback of a deploy that only scales does not skip the canaries of an earlier update', () => {
+  const canary = { 'natswarm.update.canary': '1', 'natswarm.update.canary.wait': '1h' };
+  const sized = (image: string, Replicas: number) =>
+    markedService('web', image, canary, {}, { Mode: { Replicated: { Replicas } } });
+  shop.deploy([sized('app:1', 2)]);
+  shop.deploy([sized('app:2', 2)]);
+  shop.deploy([sized('app:2', 3)], { rollbackOnFailure: true });
+  expect(shop.running()).toEqual([pinned('app:1'), pinned('app:2')]);
+});
+
 test('a deploy of the image that was shipped from another repository allows that repository', () => {
   shop.deploy([web('old/app:1')]);
   const { spec } = web('new/app:2');
