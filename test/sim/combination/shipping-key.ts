@@ -127,7 +127,8 @@ export class ShippingKey {
     // If the last deploy had the failing migration, the file's tag is not stale: the administrator has changed it back.
     const isStale = !this.#hasMigration;
     deploy();
-    if (isStale) assert.equal(imageOf(this.#app), before, 'a stale tag has replaced a shipped image');
+    if (isStale)
+      assert.equal(imageOf(this.#app), before, 'a stale tag has replaced a shipped image');
   }
 
   #deploy(flags: object, image = digestOf('first')): void {
