@@ -38,6 +38,7 @@ import {
   promotedFrom,
   recipientsOf,
   requireMarkedJob,
+  requireNoHeldChanges,
   restoredFrom,
   type ShipTarget,
 } from './releases/ship-targets.ts';
@@ -157,6 +158,7 @@ export const stackShip: Command = command('stack.ship', shipFields, (view, ctx, 
   const changing = withoutUnchanged(targets);
   for (const [service] of changing) requireMarkedJob(view, stack, service);
   if (!body.fetched) requireTurn(view, body, ctx.now, true);
+  for (const [service] of changing) requireNoHeldChanges(service);
 
   const draft = new Draft(view, ctx);
   recordPresent(draft, stack);
@@ -197,7 +199,8 @@ export const stackRollback: Command = command(
     const changing = stayReason ? [] : withoutUnchanged(restorable);
     if (!stayReason && (to === undefined ? changing : restorable).length === 0)
       throw nothingToRestore(view, target);
-    const { steps, refusals } = restoreImages(draft, changing);
+    for (const [service] of changing) requireNoHeldChanges(service);
+    const { steps, refusals } = restoreImages(draft, changing, withShippedImage);
     if (refusals[0]) throw refusals[0];
     if (stayReason)
       draft.warnings.push(

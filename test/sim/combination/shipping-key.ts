@@ -133,7 +133,8 @@ export class ShippingKey {
 
   #deploy(flags: object, image = digestOf('first')): void {
     const { world } = this.#scenario;
-    const variable = `V=${world.newId()}`;
+    // A key can ship after a failed migration only if nothing but the image is held back.
+    const variable = image === unmigrated ? this.#variable : `V=${world.newId()}`;
     const specOf = (name: string, Image: string, label: string, Replicas: number) => ({
       Name: `${stack}_${name}`,
       Labels: { [label]: 'true' },

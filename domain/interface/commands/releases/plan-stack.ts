@@ -1,5 +1,6 @@
 import { limits } from '../../../common/limits.ts';
 import type { Release, ReleaseWork, StackContent } from '../../../model/release.ts';
+import { withImageOf } from '../../../orchestration/images/with-image.ts';
 import type { Plan } from '../../../orchestration/planners/plan.ts';
 import { referencesOf } from '../../../spec/dependency.ts';
 import { clusterNetworks } from '../../../spec/networks.ts';
@@ -63,7 +64,7 @@ function undo(view: View, release: Release, before: StackContent, ctx: Context):
   const draft = new Draft(view, ctx);
   const shipped = release.work?.shipped;
   const { steps, refusals } = shipped
-    ? restoreImages(draft, failedImagesOf(view, release, before, shipped))
+    ? restoreImages(draft, failedImagesOf(view, release, before, shipped), withImageOf)
     : new Restore(draft, release.stack, before);
   const undone = { steps, errors: refusals.map(({ message }) => message) };
   return [

@@ -1,9 +1,10 @@
 /** Rolls services back to earlier images. Unlike `Restore`, it keeps the rest of each spec, which an administrator may have changed. */
 import type { Fault } from '../../../common/errors.ts';
 import type { Release, StackContent } from '../../../model/release.ts';
+import type { ServiceSpec } from '../../../model/spec.ts';
 import { holdsBackMoreThanImage } from '../../../orchestration/planners/gates.ts';
 import { withSpec } from '../../../orchestration/planners/next-version.ts';
-import { hasSameImage, withShippedImage } from '../../../releases/shipped.ts';
+import { hasSameImage } from '../../../releases/shipped.ts';
 import type { View } from '../../../store/view.ts';
 import { restoreServiceSpec } from '../service.ts';
 import { type Draft, inAnyOrder } from './draft.ts';
@@ -11,15 +12,17 @@ import type { ShipTarget } from './ship-targets.ts';
 
 /**
  * Writes the earlier images into the draft. As in any rollback, no job runs, and no update waits for canaries. The exception is a service
- * whose gates hold back other changes: those stay in its spec, so it gets an ordinary update, which must pass the gates.
+ * that an administrator has changed during the ship, while its gates hold that back: it gets an ordinary update, which must pass them.
+ * @param withImage gives a spec the image of another, and so decides whether that image counts as shipped
  */
 export function restoreImages(
   draft: Draft,
   targets: readonly ShipTarget[],
+  withImage: (spec: ServiceSpec, source: ServiceSpec) => ServiceSpec,
 ): { readonly steps: readonly string[]; readonly refusals: readonly Fault[] } {
   const steps: string[] = [];
   const restore = ([service, old]: ShipTarget): void => {
-    const spec = withShippedImage(service.spec, old);
+    const spec = withImage(service.spec, old);
     draft.apply(
       holdsBackMoreThanImage(service)
         ? withSpec(service, spec, draft.ctx.now)

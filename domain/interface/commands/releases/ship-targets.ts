@@ -3,19 +3,22 @@
  *
  * 1. Only marked services of the stack change, and only their images.
  * 2. A registry's image must be of the repository from which an administrator has last deployed the service.
- * 3. An image without a service's name goes to all marked services of its repository, but only if they run one image. Otherwise the
- *    repository has several programs under different tags.
+ * 3. An image without a service's name goes to all marked services of its repository, but only if they have one image, or had one in the
+ *    last good release. Otherwise the repository has several programs under different tags.
  * 4. A service does not get new code while its pre-update job, such as a migration, has to keep the old code.
+ * 5. A service keeps its image while its gates hold back other changes, because a new image would bring them along.
  */
 import { daemonFault, type Fault } from '../../../common/errors.ts';
 import { listed } from '../../../common/words.ts';
 import type { Service } from '../../../model/objects.ts';
 import type { Release } from '../../../model/release.ts';
 import type { ServiceSpec } from '../../../model/spec.ts';
+import { imageOfService } from '../../../orchestration/images/in-use.ts';
+import { holdsBackMoreThanImage } from '../../../orchestration/planners/gates.ts';
 import { servicesOf } from '../../../releases/content.ts';
+import { historyOf, isGood } from '../../../releases/history.ts';
 import { namesakeIn } from '../../../releases/promotion.ts';
 import {
-  hasSameImage,
   hasSameRepository,
   type ShippedImage,
   shipRepositoryOf,
@@ -73,16 +76,22 @@ function servicesFor(view: View, stack: string, shipped: ShippedImage): readonly
     name === undefined ? markedServicesOf(view, stack) : [markedServiceNamed(view, stack, name)];
   const repository = repositoryOf(image);
   const services = candidates.filter(({ spec }) => shipRepositoryOf(spec) === repository);
-  const [first] = services;
-  if (first === undefined) {
+  if (services.length === 0) {
     const allowed = new Set(candidates.map(({ spec }) => shipRepositoryOf(spec)));
     throw denied(`${namesOf(candidates)} can get images only from ${listed([...allowed])}`);
   }
-  if (!services.every(({ spec }) => hasSameImage(spec, first.spec)))
+  if (!areOneProgram(view, stack, services))
     throw invalid(
       `${namesOf(services)} run different images of ${repository}; name each as SERVICE=IMAGE`,
     );
   return services;
+}
+
+/** Applies rule 3. The last good release counts too, because a failed update may have rolled back a service but not its job. */
+function areOneProgram(view: View, stack: string, services: readonly Service[]): boolean {
+  const good = historyOf(view, stack).findLast(isGood)?.content.services ?? [];
+  const asInGood = services.map((service) => good.find(({ id }) => id === service.id) ?? service);
+  return [services, asInGood].some((all) => new Set(all.map(imageOfService)).size === 1);
 }
 
 /** Returns the marked services that have a namesake in another stack's release. Throws if there is none. */
@@ -106,6 +115,15 @@ export const restoredFrom = (view: View, { stack, content }: Release): readonly 
     const wasMarked = old !== undefined && isShippable(old);
     return wasMarked && hasSameRepository(old, service.spec) ? [[service, old]] : [];
   });
+
+/** Throws if the service's gates hold back more than an image (rule 5). */
+export function requireNoHeldChanges(service: Service): void {
+  if (holdsBackMoreThanImage(service))
+    throw daemonFault(
+      'FailedPrecondition',
+      `an update of ${service.spec.Name} has not passed its pre-update job, canaries or check, and changes more than the image. Try again when it has passed, or when an administrator has deployed or rolled back`,
+    );
+}
 
 /** Throws if the service has an unmarked pre-update job with the same code (rule 4). Two builds count as that, whatever their names. */
 export function requireMarkedJob(view: View, stack: string, { spec }: Service): void {

@@ -16,6 +16,11 @@ const db = (container = {}) => service('db', 'postgres:1', container);
 const web = (image = 'app:1', Labels = {}, container = {}) =>
   markedService('web', image, Labels, container);
 const migrate = (image = 'app:1') => markedService('migrate', image, {}, {}, asJob);
+function migrateOnce(image: string) {
+  const { spec } = migrate(image);
+  const RestartPolicy = { Condition: 'none' };
+  return { spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy } } };
+}
 const afterMigration = { 'natswarm.update.before': 'migrate' };
 function setVariable(name: string): void {
   const { id, spec } = shop.service(name);
@@ -326,12 +331,6 @@ describe('restart', () => {
 });
 
 describe('after a deploy whose migration has failed', () => {
-  type Variables = { readonly Env?: readonly string[] };
-  const migrateOnce = (image: string) => {
-    const { spec } = migrate(image);
-    const RestartPolicy = { Condition: 'none' };
-    return { spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, RestartPolicy } } };
-  };
   const failingMigration = migrateOnce('app:bad');
   /** Returns the image and the variables of each task that the service has ever been given. */
   function watchVersions(): ReadonlySet<string> {
@@ -352,21 +351,28 @@ describe('after a deploy whose migration has failed', () => {
   const otherThanFirst = (versions: ReadonlySet<string>): readonly string[] =>
     [...versions].filter((one) => one !== 'app:1');
 
-  test.each([
-    ['an image', {}, 'rolled-back'],
-    // The variable stays in the spec, so the update is paused again, as it was before the ship.
-    ['a variable', { Env: ['A=1'] }, 'failed'],
-  ])(
-    'a failed ship does not roll out %s that was held back',
-    (_, container: Variables, outcome) => {
-      const versions = failDeploy(container);
-      expect(shop.ship('web=app:3', 'migrate=app:bad-3').outcome).toBe(outcome);
-      expect([otherThanFirst(versions), shop.running()]).toEqual([[], [pinned('app:1')]]);
-      expect(variablesOf('web')).toEqual(container.Env);
-      expect(shop.ship('web=app:4', 'migrate=app:4').outcome).toBe('succeeded');
-      expect(shop.running()).toEqual([pinned('app:4')]);
-    },
-  );
+  test('a failed ship does not roll it out, and the next ship needs no names', () => {
+    const versions = failDeploy();
+    expect(shop.ship('app:bad-3').outcome).toBe('rolled-back');
+    expect([otherThanFirst(versions), shop.running()]).toEqual([[], [pinned('app:1')]]);
+    expect(shop.ship('app:4').outcome).toBe('succeeded');
+    expect([shop.running(), shop.image('migrate')]).toEqual([[pinned('app:4')], 'app:4']);
+  });
+
+  test('and a failed ship, the administrator can deploy that image again', () => {
+    failDeploy();
+    shop.ship('app:bad-3');
+    const fixed = [web('app:2', afterMigration), migrateOnce('app:2')];
+    expect(shop.deploy(fixed).outcome).toBe('succeeded');
+  });
+
+  test('a key cannot bring along a variable that was held back', () => {
+    failDeploy({ Env: ['A=1'] });
+    for (const verb of [() => shop.beginShip('app:3'), () => shop.begin('rollback')])
+      expect(verb).toThrow('and changes more than the image');
+    shop.finish(shop.world.send('release.rollback', { id: 'shop', timeoutMs: 60_000 }).id);
+    expect(shop.ship('app:3').outcome).toBe('succeeded');
+  });
 
   test('a ship that passes its migration and then fails returns to the image that ran', () => {
     const versions = failDeploy();
@@ -390,16 +396,25 @@ describe('after a deploy whose migration has failed', () => {
     expect([shop.image('web'), shop.running()]).toEqual(['app:2', [pinned('app:1')]]);
   });
 
-  test.each([
-    ['no job if only the image was held back', {}, 0],
-    ['the job for a variable that was held back', { Env: ['A=1'] }, 1],
-  ])('a key’s rollback runs %s', (_, container: Variables, count) => {
-    failDeploy(container);
+  test('a key’s rollback runs no job', () => {
+    failDeploy();
     const runs = shop.taskIds('migrate');
     expect(shop.finish(shop.begin('rollback')).outcome).toBe('succeeded');
-    expect(shop.taskIds('migrate').filter((id) => !runs.includes(id))).toHaveLength(count);
-    expect([shop.running(), variablesOf('web')]).toEqual([[pinned('app:1')], container.Env]);
+    expect([shop.running(), shop.taskIds('migrate')]).toEqual([[pinned('app:1')], runs]);
   });
+});
+
+test('a variable that an administrator sets during a failing ship must still pass the job', () => {
+  shop.deploy([web('app:1', afterMigration), migrateOnce('app:1')]);
+  const id = shop.beginShip('app:bad');
+  shop.step();
+  setVariable('web');
+  const runs = shop.taskIds('migrate');
+  expect(shop.finish(id).outcome).toBe('rolled-back');
+  const last = shop.store.task(shop.taskIds('migrate').at(-1) ?? '');
+  expect(runs).not.toContain(last?.id);
+  expect(last?.spec.ContainerSpec.Image).toBe(pinned('app:1'));
+  expect([shop.running(), variablesOf('web')]).toEqual([[pinned('app:1')], ['A=1']]);
 });
 
 test('the rollback of a deploy that only scales does not skip the canaries of an earlier update', () => {
