@@ -65,15 +65,21 @@ export function contentOf(
   return snapshotOf(view, services);
 }
 
+/** Reports whether the snapshot has this service with another spec, apart from its replica count. */
+export const isChangedIn = ({ services }: StackContent, { id, spec }: Service): boolean =>
+  services.some(
+    (one) => one.id === id && !sameData(comparable(one.spec, true), comparable(spec, true)),
+  );
+
 /**
- * Returns the snapshot that an automatic rollback restores if a release with the content `next` fails. A rollback has no gates, so a gated
- * service that the release changes returns to the last spec that has passed them, and not to its present one.
+ * Returns the snapshot that an automatic rollback restores if a release fails. A rollback has no gates, so a gated service that the
+ * release changes returns to the last spec that has passed them, and not to its present one.
  */
-export function contentToRestore(view: View, stack: string, next: StackContent): StackContent {
-  const isChanged = ({ id, spec }: Service): boolean =>
-    next.services.some(
-      (one) => one.id === id && !sameData(comparable(one.spec, true), comparable(spec, true)),
-    );
+export function contentToRestore(
+  view: View,
+  stack: string,
+  isChanged: (service: Service) => boolean,
+): StackContent {
   const services = servicesOf(view, stack).map((service) => {
     const passed = isGated(service) && isChanged(service) ? rollbackSpecOf(service) : undefined;
     return { id: service.id, spec: passed ?? service.spec };

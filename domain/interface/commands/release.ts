@@ -12,6 +12,7 @@ import { stackLabel, stackOf } from '../../spec/labels/stack.ts';
 import {
   contentOf,
   contentToRestore,
+  isChangedIn,
   servicesOf,
   withUnusedFiles,
 } from '../../releases/content.ts';
@@ -130,10 +131,11 @@ export const releaseSubmit: Command = command(
     const mayBeRepeat = !body.fetched && driftReleases.length === 0;
     const isRepeat = mayBeRepeat && repeatsRelease(current, contentBefore, content);
     const { stable, returnsTo } = rollbackBaseOf(view, unfinished, current);
+    const isChanged = (service: Service): boolean => isChangedIn(content, service);
     // This is the content that an automatic rollback restores, if one was requested.
     const before =
       rollbackOnFailure &&
-      (stable ?? withUnusedFiles(view, stack, contentToRestore(view, stack, content)));
+      (stable ?? withUnusedFiles(view, stack, contentToRestore(view, stack, isChanged)));
     const work = {
       isDetached: body.detach === true && !before,
       pruned,

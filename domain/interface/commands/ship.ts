@@ -13,6 +13,7 @@ import type { ServiceSpec } from '../../model/spec.ts';
 import { storedAuth, withAuth } from '../../orchestration/images/credentials.ts';
 import { isGated, updatedTo } from '../../orchestration/planners/gates.ts';
 import { withFields, withSpec } from '../../orchestration/planners/next-version.ts';
+import { isPaused } from '../../orchestration/planners/update-state.ts';
 import { sendersOf } from '../../orchestration/sessions/client-identity.ts';
 import { contentOf, contentToRestore, hasDrifted, servicesOf } from '../../releases/content.ts';
 import { unchangedIn } from '../../releases/excuses.ts';
@@ -155,7 +156,10 @@ export const stackShip: Command = command('stack.ship', shipFields, (view, ctx, 
         const found = Object.hasOwn(resolved, image) && resolved[image];
         return found ? [[service, withResolved(service.spec, found)]] : [];
       });
-  const changing = withoutUnchanged(targets);
+  // An image that has failed at a service's gates is tried again, as in a repeated deploy.
+  const changing = targets.filter(
+    ([one, spec]) => !hasSameImage(one.spec, spec) || (isGated(one) && isPaused(one)),
+  );
   for (const [service] of changing) requireMarkedJob(view, stack, service);
   if (!body.fetched) requireTurn(view, body, ctx.now, true);
   for (const [service] of changing) requireNoHeldChanges(service);
@@ -169,7 +173,7 @@ export const stackShip: Command = command('stack.ship', shipFields, (view, ctx, 
     ([one]) => `${changed.includes(one) ? 'Updating' : 'Unchanged'} service ${one.spec.Name}`,
   );
   const work = {
-    before: contentToRestore(view, stack, contentOf(draft.view, stack)),
+    before: contentToRestore(view, stack, (service) => changed.includes(service)),
     broken: brokenServices(view, stack, ctx.now).map(({ name }) => name),
     shipped: changed.map(({ spec }) => spec.Name),
   };

@@ -12,7 +12,7 @@ import type { ShipTarget } from './ship-targets.ts';
 
 /**
  * Writes the earlier images into the draft. As in any rollback, no job runs, and no update waits for canaries. The exception is a service
- * that an administrator has changed during the ship, while its gates hold that back: it gets an ordinary update, which must pass them.
+ * with an administrator's change that has yet to pass its gates. That stays in the spec, so it gets an ordinary update with gates.
  * @param withImage gives a spec the image of another, and so decides whether that image counts as shipped
  */
 export function restoreImages(

@@ -6,7 +6,7 @@
  * 3. An image without a service's name goes to all marked services of its repository, but only if they have one image, or had one in the
  *    last good release. Otherwise the repository has several programs under different tags.
  * 4. A service does not get new code while its pre-update job, such as a migration, has to keep the old code.
- * 5. A service keeps its image while its gates hold back other changes, because a new image would bring them along.
+ * 5. A service keeps its image while other changes have failed at its gates, because a new image would bring them along.
  */
 import { daemonFault, type Fault } from '../../../common/errors.ts';
 import { listed } from '../../../common/words.ts';
@@ -15,6 +15,7 @@ import type { Release } from '../../../model/release.ts';
 import type { ServiceSpec } from '../../../model/spec.ts';
 import { imageOfService } from '../../../orchestration/images/in-use.ts';
 import { holdsBackMoreThanImage } from '../../../orchestration/planners/gates.ts';
+import { isPaused } from '../../../orchestration/planners/update-state.ts';
 import { servicesOf } from '../../../releases/content.ts';
 import { historyOf, isGood } from '../../../releases/history.ts';
 import { namesakeIn } from '../../../releases/promotion.ts';
@@ -116,12 +117,12 @@ export const restoredFrom = (view: View, { stack, content }: Release): readonly 
     return wasMarked && hasSameRepository(old, service.spec) ? [[service, old]] : [];
   });
 
-/** Throws if the service's gates hold back more than an image (rule 5). */
+/** Throws if the service is paused at its gates with more than a new image (rule 5). */
 export function requireNoHeldChanges(service: Service): void {
-  if (holdsBackMoreThanImage(service))
+  if (isPaused(service) && holdsBackMoreThanImage(service))
     throw daemonFault(
       'FailedPrecondition',
-      `an update of ${service.spec.Name} has not passed its pre-update job, canaries or check, and changes more than the image. Try again when it has passed, or when an administrator has deployed or rolled back`,
+      `an update of ${service.spec.Name} has failed its pre-update job, canaries or check, and changes more than the image. An administrator must deploy it again, or roll it back`,
     );
 }
 

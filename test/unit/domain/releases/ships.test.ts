@@ -359,6 +359,22 @@ describe('after a deploy whose migration has failed', () => {
     expect([shop.running(), shop.image('migrate')]).toEqual([[pinned('app:4')], 'app:4']);
   });
 
+  test('a ship of the same image runs the migration again, and rolls back if it still fails', () => {
+    shop.deploy([web('app:1', afterMigration), migrateOnce('app:1')]);
+    const versions = watchVersions();
+    const usual = shop.world.fate;
+    shop.world.fate = (task) =>
+      task.serviceName === 'shop_migrate' ? { runsMs: 2_000, ends: 'failed' } : usual(task);
+    const deploySecond = () => shop.deploy([web('app:2', afterMigration), migrateOnce('app:2')]);
+    deploySecond();
+    expect(shop.ship('app:2').outcome).toBe('rolled-back');
+    expect([otherThanFirst(versions), shop.running()]).toEqual([[], [pinned('app:1')]]);
+    expect(deploySecond().outcome).toBe('failed');
+    shop.world.fate = usual;
+    expect(shop.ship('app:2').outcome).toBe('succeeded');
+    expect(shop.running()).toEqual([pinned('app:2')]);
+  });
+
   test('and a failed ship, the administrator can deploy that image again', () => {
     failDeploy();
     shop.ship('app:bad-3');
@@ -402,6 +418,14 @@ describe('after a deploy whose migration has failed', () => {
     expect(shop.finish(shop.begin('rollback')).outcome).toBe('succeeded');
     expect([shop.running(), shop.taskIds('migrate')]).toEqual([[pinned('app:1')], runs]);
   });
+});
+
+test('a ship is accepted while an administrator’s variable is on its way through the gates', () => {
+  shop.deploy([web('app:1', afterMigration), migrateOnce('app:1')]);
+  setVariable('web');
+  shop.step();
+  expect(shop.ship('app:2').outcome).toBe('succeeded');
+  expect([shop.running(), variablesOf('web')]).toEqual([[pinned('app:2')], ['A=1']]);
 });
 
 test('a variable that an administrator sets during a failing ship must still pass the job', () => {
