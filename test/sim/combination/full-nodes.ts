@@ -56,6 +56,8 @@ export class FullNodes {
     // the backlog may only return once the ledger has its place
     if (this.#nodeId === undefined) return scenario.run(10_000);
     world.update('backlog', replicas(nodeIds.length + 1));
+    // The backlog has to wait before the next step, because tasks that are created with an update may use what it frees.
+    await scenario.run(2_000);
     const tryOut = async (patch: object): Promise<void> => {
       world.request('ledger', patch);
       await scenario.run(random.pick([0, 3_000, 30_000]));
