@@ -12,7 +12,8 @@ const v060 = '5ab45661';
 const v070 = 'a0ca1ec2';
 /** A commit between 0.5.0 and 0.6.0 that can undo a deployed version. */
 const regressed = '6cf6fe09';
-const timeoutMs = 180_000;
+/** The first search installs the packages of two earlier commits, which takes minutes with an empty npm cache. */
+const timeoutMs = 600_000;
 
 const search = (...flags: string[]): ReturnType<typeof run> =>
   run([process.execPath, 'test/sim/search.mjs', ...flags], { timeoutMs });
