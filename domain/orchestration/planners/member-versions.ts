@@ -27,7 +27,10 @@ export function failsWithNewest(builder: ServicePlanBuilder, member: QuorumMembe
   if (task === undefined || new DirtyCheck(service).isDirty(task, builder.nodeOf(task)))
     return false;
   if (health.loop.length > 0 || health.state === 'recovering') return true;
-  if (health.state === 'down' || health.state === 'ended') return exitsIn(slot).length > 0;
+  // A member whose node went down between two attempts has not recovered either.
+  const isStranded = health.state === 'unknown' && task.status.state !== 'running';
+  if (health.state === 'down' || health.state === 'ended' || isStranded)
+    return exitsIn(slot).length > 0;
   // a member that this deploy has left as it is may merely lack its quorum
   const isOfUpdate =
     service.id === builder.service.id ||

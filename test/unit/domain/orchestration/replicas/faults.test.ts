@@ -167,6 +167,17 @@ describe.each<Shape>(['services', 'slots'])('members as %s', (shape) => {
       expect(othersAfterCrash(db)).toBe('good:1 good:1');
     });
 
+    test('a member restarts with its own version if the failing member’s node is down', () => {
+      const db = new Database(shape);
+      db.submit({ image, update: { FailureAction: 'continue' } });
+      while (!db.task(1).restarts) db.run(1_000);
+      const { nodeId } = db.world.store.task(db.task(1).replaces ?? '') as Task;
+      db.world.lose(nodeId);
+      db.world.report(db.task(2), 'failed');
+      db.run(120_000);
+      expect([2, 3].map((n) => imageOf(db.task(n)))).toEqual(['good:1', 'good:1']);
+    });
+
     test('a member restarts with its own version after a rollback has failed', () => {
       const db = new Database(shape, { image: 'old:1' });
       db.deploy({ image: 'good:1' });
