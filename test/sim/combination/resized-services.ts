@@ -25,6 +25,8 @@ const sharedHost = 'n2';
 const bytesOf = ({ spec }: Pick<Task, 'spec'>): number =>
   spec.Resources?.Reservations?.MemoryBytes ?? 0;
 
+const isWaiting = ({ nodeId, desired }: Task): boolean => nodeId === '' && desired === 'running';
+
 /**
  * Services without a policy, whose replicas, reservations and update settings change. `cache` has a volume or a local path, and is scaled
  * while its nodes are drained, down, or have joined again. `store`, which has data too, and `front` divide the memory of one server.
@@ -218,7 +220,11 @@ export class ResizedServices {
   #shortageOf(name: Name): Shortage | undefined {
     const { world, nodeIds } = this.#scenario;
     const service = world.service(name);
-    const count = replicasOf(service) - this.#containers(name).length;
+    const wanted = replicasOf(service);
+    // A scale down keeps a higher slot of `store` while a lower one waits, and the lower one still has its reservation.
+    const isKeptSlot = ({ slot }: Task): boolean =>
+      name === 'store' && slot > wanted && world.tasks(name).some(isWaiting);
+    const count = wanted - this.#containers(name).filter((task) => !isKeptSlot(task)).length;
     if (count <= 0) return undefined;
     return {
       service: name,
