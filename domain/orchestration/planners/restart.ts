@@ -276,15 +276,19 @@ const startAfterEnd = (last: Task, now: number): number =>
  */
 export function promote(builder: ServicePlanBuilder, slot: Slot): void {
   for (const task of slot.tasks.filter(isStopping)) markOldWriter(builder, slot, task);
-  // During a start-first update, a waiting task starts only if the newer one, which already runs, fails.
-  const lastStartedIndex = slot.tasks.findLastIndex(
-    (t) => isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state),
-  );
+  // During a start-first update, a waiting task starts only if the newer one fails, or finds no node while nothing else runs.
+  const isStarted = (t: Task): boolean =>
+    isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state);
+  const hasStartedOnNode = slot.tasks.some((t) => isStarted(t) && !hasFoundNoNode(t));
+  const lastStartedIndex = hasStartedOnNode ? slot.tasks.findLastIndex(isStarted) : -1;
   for (const task of slot.tasks.slice(lastStartedIndex + 1)) {
     const isWaitingToStart = task.desired === 'ready' && !isTerminal(task.status.state);
     if (isWaitingToStart) startOrNoteWait(builder, slot, task);
   }
 }
+
+const hasFoundNoNode = ({ status }: Task): boolean =>
+  status.state === 'pending' && status.err !== undefined;
 
 /** Lets a prepared task start, or records the first reason why it must wait. */
 function startOrNoteWait(builder: ServicePlanBuilder, slot: Slot, task: Task): void {

@@ -378,6 +378,17 @@ test('changing the order in the middle of an update ends the old tasks first', (
   expect(images(world)).toEqual(['1 app:2']);
 });
 
+test('start-first: a prepared task starts if its successor finds no node', () => {
+  const world = started(1);
+  world.stopMs = () => 4_000;
+  world.update('web', { image: 'app:2' });
+  world.run(1_000);
+  const task = { Placement: { Constraints: ['node.labels.absent==true'] } };
+  world.update('web', { image: 'app:3', task, ...config({ Order: 'start-first' }) });
+  world.run(30_000);
+  expect(images(world)).toEqual(['1 app:2']);
+});
+
 test('start-first: failures that are allowed are restarted beside the old tasks', () => {
   const world = started(2);
   breaks(world, 'app:2');
