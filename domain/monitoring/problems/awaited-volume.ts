@@ -1,5 +1,5 @@
 import type { Task } from '../../model/objects.ts';
-import type { VolumeCopy } from '../../model/volume-home.ts';
+import type { VolumeCopy, VolumeHome } from '../../model/volume-home.ts';
 import { backupPlanOf } from '../../spec/labels/backup.ts';
 import { type Home, homesOf } from '../../store/homes.ts';
 import type { View } from '../../store/view.ts';
@@ -19,11 +19,13 @@ export interface AwaitedVolume {
 }
 
 /** Reports whether the volume or its node has returned since the task got its error, which then still advises to replace the data. */
-const isBackFor = (view: View, home: Home, { meta }: Task): boolean =>
-  homesOf(home).some(
-    ({ nodeId, confirmedAt = 0 }) =>
-      Math.max(confirmedAt, view.node(nodeId)?.backAt ?? 0) > meta.updatedAt,
-  );
+const isBackFor = (view: View, home: VolumeHome, { meta }: Task): boolean =>
+  homesOf(home).some(({ nodeId, confirmedAt = 0 }) => {
+    const node = view.node(nodeId);
+    // A copy that is older than its node has followed its server, which may be the record's last change.
+    const followedAt = node && node.meta.createdAt > confirmedAt ? home.meta.updatedAt : 0;
+    return Math.max(confirmedAt, followedAt, node?.backAt ?? 0) > meta.updatedAt;
+  });
 
 /** Returns the volume or host path that keeps a task from running, if there is one. */
 export function awaitedVolume(view: View, task: Task): AwaitedVolume | undefined {
@@ -63,7 +65,7 @@ function unusableCopy(view: View, home: Home, copy: VolumeCopy): AwaitedVolume |
 }
 
 /** Reports whether the task's error may advise deleting or replacing a copy of this volume. An alert must then not quote that error. */
-function mayAdviseDataLoss(view: View, home: Home, task: Task): boolean {
+function mayAdviseDataLoss(view: View, home: VolumeHome, task: Task): boolean {
   const hasOnlyItsHome = home.copies.length === 1 && homesOf(home).length === 1;
   return !hasOnlyItsHome || isBackFor(view, home, task);
 }
