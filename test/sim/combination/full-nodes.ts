@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert';
 import { isSchedulable } from '../../../domain/model/node-state.ts';
+import type { Task } from '../../../domain/model/objects.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
@@ -45,9 +46,16 @@ export class FullNodes {
       const { serviceId, nodeId, status } = after;
       if (serviceId === 'ledger' && status.state === 'running' && !before?.runningAt)
         this.#nodeId = nodeId;
-      if (serviceId === 'backlog' && before?.nodeId === '')
+      if (serviceId === 'backlog' && before?.nodeId === '' && !this.#mayUseFreed(after))
         assert.notEqual(nodeId, this.#nodeId, "a waiting task has taken the ledger's reservation");
     }
+  }
+
+  /** A task that is created with or after an update, such as the successor of one on a dead node, may use what that update frees. */
+  #mayUseFreed({ meta }: Task): boolean {
+    const { spec, changedAt = Infinity } = this.#scenario.world.service('ledger');
+    const { MemoryBytes = 0 } = spec.TaskTemplate.Resources?.Reservations ?? {};
+    return MemoryBytes < 10e9 && meta.createdAt >= changedAt;
   }
 
   async step(history: string[]): Promise<void> {

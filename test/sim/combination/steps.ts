@@ -8,6 +8,7 @@ import { scaleRuleOf } from '../../../domain/spec/labels/scale.ts';
 import { range } from '../../support/tier.ts';
 import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
 import { http } from '../../unit/domain/proxy/world.ts';
+import { containersOf } from './containers.ts';
 import { reboot } from './reboot.ts';
 import { imageOf, replicasMax, type Scenario } from './scenario.ts';
 import { siteHosts } from './visitor.ts';
@@ -21,8 +22,16 @@ function scaleWeb(world: Scenario['world'], count: number, sender: object): void
   const spec = { ...before.spec, ...replicas(count) };
   world.send('service.update', { id: 'web', version: before.meta.version, spec, ...sender });
   if (before.moving || !(isActive(before) || isPaused(before))) return;
+  // A scale clears a pause that holds nothing back, once all replicas have run for a minute.
+  const mayClearPause =
+    isPaused(before) &&
+    containersOf(world, before).every(
+      ({ spec: own, runningAt = world.now }) =>
+        own.ContainerSpec.Image === before.spec.TaskTemplate.ContainerSpec.Image &&
+        world.now - runningAt >= 60_000,
+    );
   const updateOf = ({ updateStatus, previousSpec }: Service) => [
-    updateStatus,
+    mayClearPause ? (updateStatus ?? before.updateStatus) : updateStatus,
     previousSpec?.TaskTemplate,
   ];
   assert.deepEqual(
