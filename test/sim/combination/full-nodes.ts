@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert';
 import { isSchedulable } from '../../../domain/model/node-state.ts';
 import type { Task } from '../../../domain/model/objects.ts';
+import { isActive } from '../../../domain/orchestration/planners/update-state.ts';
 import type { Applied } from '../../../domain/store/changes.ts';
 import { Random } from '../../../simulation/random.ts';
 import { replicas } from '../../unit/domain/orchestration/planners/world.ts';
@@ -51,11 +52,13 @@ export class FullNodes {
     }
   }
 
-  /** A task that is created with or after an update, such as the successor of one on a dead node, may use what that update frees. */
-  #mayUseFreed({ meta }: Task): boolean {
-    const { spec, changedAt = Infinity } = this.#scenario.world.service('ledger');
+  /** What an update frees may be used by tasks that are created with or after it, and by those of another update, such as a move. */
+  #mayUseFreed({ meta, byUpdate }: Task): boolean {
+    const { world } = this.#scenario;
+    const { spec, changedAt = Infinity } = world.service('ledger');
+    const isOfUpdate = byUpdate === true || isActive(world.service('backlog'));
     const { MemoryBytes = 0 } = spec.TaskTemplate.Resources?.Reservations ?? {};
-    return MemoryBytes < 10e9 && meta.createdAt >= changedAt;
+    return MemoryBytes < 10e9 && (isOfUpdate || meta.createdAt >= changedAt);
   }
 
   async step(history: string[]): Promise<void> {
