@@ -5,7 +5,8 @@
  * 1. Each unhealthy lower slot has one stand-in, until the lower slot is healthy. The healthiest of the higher slots stay.
  * 2. A stand-in is restarted and updated like any other replica.
  * 3. A higher slot that has never run stands in for nothing.
- * 4. An outdated slot leaves if only its own resources keep the update's new task from starting.
+ * 4. An outdated slot leaves if only its own resources keep the update's new task from starting. So does a slot that finds no node
+ *    itself, and only has a reservation.
  * 5. A lower slot needs no stand-in if its task still runs and writes on a node whose daemon is down (`sole-writer.ts`).
  *
  * Nothing marks a stand-in, so any leader derives the same stand-ins from the tasks.
@@ -43,7 +44,8 @@ export function standInsFor(
   const waiting = unhealthyLower.flatMap(wantedOf).filter(isWaiting);
   const candidates = higher
     .filter((slot) => !isIdle(slot) && hasRun(slot))
-    .filter((slot) => !blocksUpdate(builder, slot, waiting, higher));
+    .filter((slot) => !blocksUpdate(builder, slot, waiting, higher))
+    .filter((slot) => !blocksByReservation(view, slot, waiting));
   // Healthy slots are preferred, and then those that at least run.
   const score = (slot: Slot): number => Number(isHealthy(builder, slot)) + Number(runs(view, slot));
   const standIns = candidates.sort((a, b) => score(b) - score(a)).slice(0, unhealthyLower.length);
@@ -95,14 +97,25 @@ function blocksUpdate(
   const isInHigherSlot = ({ id }: Task): boolean =>
     higher.some(({ tasks }) => tasks.some((task) => task.id === id));
   const withoutHigherSlots = tasksOnNode.filter((task) => !isInHigherSlot(task));
-  // A task may use this node if it is not pinned, or if it is pinned here.
-  const mayUseNode = (task: Task): boolean =>
-    !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined;
   const fitsOnlyWithoutHigherSlots = (task: Task): boolean =>
     !fitsBeside(view, task, nodeId, tasksOnNode) &&
     fitsBeside(view, task, nodeId, withoutHigherSlots);
-  return waiting.filter(mayUseNode).some(fitsOnlyWithoutHigherSlots);
+  return waiting.some((task) => mayUseNode(view, task, nodeId) && fitsOnlyWithoutHigherSlots(task));
 }
+
+/** Reports whether the slot finds no node, while its reservation keeps a waiting task off a node that has the capacity (rule 4 above). */
+function blocksByReservation(view: View, slot: Slot, waiting: readonly Task[]): boolean {
+  const nodeId = wantedOf(slot).find(isBlocked)?.oldReservation?.nodeId;
+  if (nodeId === undefined || runs(view, slot)) return false;
+  const tasksOnNode = [...view.tasksOfNode(nodeId)];
+  return waiting
+    .filter(isBlocked)
+    .some((task) => mayUseNode(view, task, nodeId) && fitsBeside(view, task, nodeId, tasksOnNode));
+}
+
+/** A task may use a node if it is not pinned, or if it is pinned there. */
+const mayUseNode = (view: View, task: Task, nodeId: string): boolean =>
+  !isPinned(view, task) || highestBlockedPriority(view, task, nodeId) !== undefined;
 
 function fitsBeside(view: View, task: Task, nodeId: string, present: readonly Task[]): boolean {
   const host = loadedNodes(view, present).host(nodeId);

@@ -227,6 +227,23 @@ describe('stand-ins', () => {
       expect(running()).toEqual(['1 on n1']);
     });
 
+    test('make way if they were updated too, and both wait for each other’s reservation', () => {
+      const task = { ...mounting(volume).task, ...on('n1').task, ...memory(6).task };
+      world.stopMs = ({ slot }) => (slot === 1 ? 4_000 : 0);
+      world.create('db', { ...replicas(2), task });
+      world.run(5_000);
+      const UpdateConfig = {
+        Parallelism: 0,
+        Order: 'stop-first',
+        FailureAction: 'pause',
+        Monitor: 5e9,
+        MaxFailureRatio: 0,
+      } as const;
+      world.request('db', { ...replicas(1), ...memory(12), UpdateConfig });
+      world.run(30_000);
+      expect(running()).toEqual(['1 on n1']);
+    });
+
     test('stay if it fits nowhere', () => {
       updateTwoAndScale(20);
       expect(running()).toEqual(['2 on n1']);
