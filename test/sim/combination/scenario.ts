@@ -138,7 +138,9 @@ export class Scenario {
   #misfortuneOf(task: Task): Fate | undefined {
     const { serviceName, nodeId, status } = task;
     if (this.spoiled.has(imageOf(task))) return { runsMs: 2_000, ends: 'failed' };
-    if (serviceName === 'shop_app' && this.shop?.lacksDatabase)
+    // A broken image must not get as far as the database, or it would run once that has returned.
+    const canStart = !imageOf(task).startsWith('broken');
+    if (serviceName === 'shop_app' && this.shop?.lacksDatabase && canStart)
       return { runsMs: 1_000, ends: 'failed' };
     const isElsewhere = this.pickyNodes.size > 0 && !this.pickyNodes.has(nodeId);
     const isNew = status.state !== 'running';
