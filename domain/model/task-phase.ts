@@ -24,6 +24,9 @@ export const passesChecks = (task: Task): boolean => task.isServing === true && 
 export const isWaiting = (task: Task): boolean =>
   task.status.state === 'pending' && isWanted(task.desired);
 
+/** Reports whether a task waits, and its error says why it cannot be placed. */
+export const isRefused = (task: Task): boolean => isWaiting(task) && task.status.err !== undefined;
+
 /** Reports whether a task should run, and has no container yet. */
 export const awaitsContainer = ({ desired, status }: Task): boolean =>
   isWanted(desired) && taskStateRank[status.state] < taskStateRank.ready;

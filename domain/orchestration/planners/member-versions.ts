@@ -28,8 +28,8 @@ export function failsWithNewest(builder: ServicePlanBuilder, member: QuorumMembe
     return false;
   if (health.loop.length > 0 || health.state === 'recovering') return true;
   // A member whose node went down between two attempts has not recovered either.
-  const isStranded = health.state === 'unknown' && task.status.state !== 'running';
-  if (health.state === 'down' || health.state === 'ended' || isStranded)
+  const isBetweenAttempts = health.state === 'unknown' && task.status.state !== 'running';
+  if (health.state === 'down' || health.state === 'ended' || isBetweenAttempts)
     return exitsIn(slot).length > 0;
   // a member that this deploy has left as it is may merely lack its quorum
   const isOfUpdate =

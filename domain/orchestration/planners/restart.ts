@@ -15,7 +15,7 @@ import { limits } from '../../common/limits.ts';
 import { isLostWith } from '../../model/node-state.ts';
 import type { Task } from '../../model/objects.ts';
 import { reasonText } from '../../model/reason.ts';
-import { endedItself, isStopping } from '../../model/task-phase.ts';
+import { endedItself, isStopping, isRefused } from '../../model/task-phase.ts';
 import { type Template, templateOf } from '../../model/template.ts';
 import { exitsPassedOn } from '../replicas/exits.ts';
 import { restartDelayMs } from '../replicas/health.ts';
@@ -279,16 +279,13 @@ export function promote(builder: ServicePlanBuilder, slot: Slot): void {
   // During a start-first update, a waiting task starts only if the newer one fails, or finds no node while nothing else runs.
   const isStarted = (t: Task): boolean =>
     isWanted(t.desired) && t.desired !== 'ready' && !isTerminal(t.status.state);
-  const hasStartedOnNode = slot.tasks.some((t) => isStarted(t) && !hasFoundNoNode(t));
+  const hasStartedOnNode = slot.tasks.some((t) => isStarted(t) && !isRefused(t));
   const lastStartedIndex = hasStartedOnNode ? slot.tasks.findLastIndex(isStarted) : -1;
   for (const task of slot.tasks.slice(lastStartedIndex + 1)) {
     const isWaitingToStart = task.desired === 'ready' && !isTerminal(task.status.state);
     if (isWaitingToStart) startOrNoteWait(builder, slot, task);
   }
 }
-
-const hasFoundNoNode = ({ status }: Task): boolean =>
-  status.state === 'pending' && status.err !== undefined;
 
 /** Lets a prepared task start, or records the first reason why it must wait. */
 function startOrNoteWait(builder: ServicePlanBuilder, slot: Slot, task: Task): void {

@@ -12,7 +12,7 @@
  * Nothing marks a stand-in, so any leader derives the same stand-ins from the tasks.
  */
 import type { Task } from '../../model/objects.ts';
-import { isWaiting } from '../../model/task-phase.ts';
+import { isRefused, isWaiting } from '../../model/task-phase.ts';
 import { healthIn } from '../replicas/exits.ts';
 import { isHealthyReplica } from '../replicas/health.ts';
 import { isIdle, runs, type Slot, wantedOf } from '../replicas/slot.ts';
@@ -79,8 +79,7 @@ const hasRun = ({ tasks }: Slot): boolean =>
   tasks.some(({ runningAt, replaces }) => runningAt !== undefined || replaces !== undefined);
 
 /** Reports whether the task makes no progress: it stays on a node that is down, or it was refused a node or an address. */
-const isBlocked = (task: Task): boolean =>
-  task.isStranded === true || (isWaiting(task) && task.status.err !== undefined);
+const isBlocked = (task: Task): boolean => task.isStranded === true || isRefused(task);
 
 /** Reports whether an outdated slot's resources keep a waiting task from starting on its node (rule 4 above). */
 function blocksUpdate(
